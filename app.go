@@ -225,6 +225,7 @@ func (a *App) settings() instance.Config {
 			Dropped:   dropHook(c.Hooks.OnDrop), Missed: dropHook(c.Hooks.OnMiss), DeadLettered: c.Hooks.OnDeadLetter,
 			Trace: c.Hooks.OnProcess, SkipRecords: slices.Clone(c.SkipRecords),
 			SharedOutputs: slices.Clone(c.SharedOutputs), AllowDroppedFields: c.AllowDroppedFields,
+			SetKeys: correction.SetKeys,
 		},
 		Graph: a.graph, Declared: a.declared, Brokers: c.Brokers, StateDir: c.StateDir, Rack: c.Rack, Kafka: c.Kafka,
 		Internal: cluster.InternalTopics{Replicas: c.InternalTopics.Replicas, Config: c.InternalTopics.Config},

@@ -60,6 +60,7 @@ func (b *Builder) Build() (*Topology, error) {
 		g.DeadLetters = deadLetters(g.DeadLetters, n.run)
 	}
 	b.groupStores()
+	b.markRowKeys()
 	b.markSorting(g)
 	g.LinkTopics()
 	g.ListDownstream()

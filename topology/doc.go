@@ -70,9 +70,10 @@
 // empty key is not null: it is an ordinary key of zero bytes.
 //
 // In a stream, a record with a null value deletes its key in a table or a compacted topic
-// downstream: see Stream.ToTable and Stream.To. Otherwise it is dropped at the source and counted as
-// "null_value". If your functions need nulls, read the topic with serde.Optional. Then the values
-// of the stream are pointers, and nil is a null value. Operators treat it as Kafka Streams does.
+// downstream: see Stream.ToTable and Stream.To. Otherwise it is dropped at the source and counted
+// as "null_value". If your functions need nulls, read the topic with serde.Optional. Then the
+// values of the stream are pointers, and nil is a null value. Operators treat it as Kafka Streams
+// does.
 //
 // In a table, a null value deletes the row. Functions never see it.
 //

@@ -76,7 +76,6 @@ import (
 //     OnDrop for late or expired records.
 //   - AnyOrder or HotKeys is declared for a function that depends on order.
 //   - The last row of a key in the log of a Table wins, even if it is older than the one before.
-//   - Compaction has removed old rows of a joined table. plan and the start name such a table.
 //   - A producer's clock is ahead by less than MaxAhead.
 //   - A wrong date has already passed when its record is read, and kolk cannot recognize it: the
 //     Kafka timestamp is just as wrong, the partition got no record until that date, or none of the

@@ -8,8 +8,8 @@ import (
 )
 
 // No function of a stream can take a tombstone. So it goes around them, from its source straight to
-// the nodes that keep a row for its key: a ToTable, or the sink of a compacted topic. That keeps the
-// order of the key's records, because no operator on the way may hold one back.
+// the nodes that keep a row for its key: a ToTable, or the sink of a compacted topic. That keeps
+// the order of the key's records, because no operator on the way may hold one back.
 
 // tombstoneWays is the part of a node for that.
 type tombstoneWays struct {

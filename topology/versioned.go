@@ -38,7 +38,8 @@ type versions[K comparable, V any] struct {
 //
 // A record that is older than the history is dropped as "expired" if its key has a newer row. So an
 // export may have rows of any age. A delete is remembered only for the history: after that, an old
-// row that is sent again comes back. NewUnordered drops every record that is older than the history.
+// row that is sent again comes back. NewUnordered drops every record that is older than the
+// history.
 //
 // Old values stay longer while a record that looks them up waits in an idle partition, unless you
 // set kolk.Config.CloseIdle.

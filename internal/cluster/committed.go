@@ -28,6 +28,17 @@ type Offset struct {
 // GroupOffsets are sorted by topic and partition. They lack deleted topics.
 type GroupOffsets []Offset
 
+// NewestTime returns the largest event time in ms that was committed for a topic, or -1.
+func (g GroupOffsets) NewestTime(topic string) int64 {
+	newest := int64(-1)
+	for _, o := range g {
+		if o.Topic == topic {
+			newest = max(newest, o.Meta.PartitionTime)
+		}
+	}
+	return newest
+}
+
 // FetchCommitted asks once for all offsets of a group. A group that does not exist has none. With
 // stable, an offset that an open transaction holds has the error kerr.UnstableOffsetCommit.
 func (c *Cluster) FetchCommitted(ctx context.Context, group string, stable bool) (all GroupOffsets, _ error) {

@@ -103,7 +103,7 @@ func (l *Listing) findTime(ctx context.Context, client *kgo.Client, at int64) {
 					offset = p.Offset
 				}
 				o := l.found[topic.Topic][p.Partition]
-				o.Offset, o.Err = offset, kerr.ErrorForCode(p.ErrorCode)
+				o.Offset, o.Timestamp, o.Err = offset, p.Timestamp, kerr.ErrorForCode(p.ErrorCode)
 				l.found[topic.Topic][p.Partition] = o
 			}
 		}
@@ -130,6 +130,14 @@ func (l Listing) At(topic string, p int32) (int64, error) {
 	default:
 		return o.Offset, nil
 	}
+}
+
+// timestampAt returns that of the record which a lookup by time has found in a partition, or -1.
+func (l Listing) timestampAt(topic string, p int32) int64 {
+	if o, ok := l.found.Lookup(topic, p); ok {
+		return o.Timestamp
+	}
+	return -1
 }
 
 // Partitions returns the partitions of a topic that the answer names, with or without an offset.

@@ -36,6 +36,19 @@ func (t *Task) correctWith(change func() error) error {
 	return err
 }
 
+// TakeTombstones makes up for tombstones that the task has missed in an input. Call it between two
+// records.
+func (t *Task) TakeTombstones(input int, keys [][]byte) error {
+	return t.inOneStep(func() error {
+		for _, key := range keys {
+			if err := t.readers.TakeTombstone(input, key); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
 func (t *Task) inOneStep(change func() error) (err error) {
 	defer t.recoverError("process", &err)
 	t.globals.Pin()

@@ -232,9 +232,10 @@ var (
 	// Subject: `stores that were set aside`
 	// See: recovery.md
 	SetAside = define("set-aside", Warning)
-	// The brokers have lost records or commits. The notice ends after five minutes.
+	// The brokers have lost records or commits, or compaction has removed rows that a join may have
+	// needed. The notice ends after five minutes.
 	// Subject: `input orders/3, offset 912`, `changelog <topic>/3, offset 912`, `global table rates,
-	// rates/0, offset 912`, `commit of orders/3, offset 912`
+	// rates/0, offset 912`, `commit of orders/3, offset 912`, `rows of prices/3`
 	// See: recovery.md
 	DataLoss = defineWrong("data-loss", Warning)
 	// `Config.AllowMovedOffsets` has accepted a gap in the state within the last seven days.
@@ -242,7 +243,7 @@ var (
 	// See: recovery.md
 	AcceptedGap = defineRisk("accepted-gap", Warning)
 	// A table may keep deleted rows, because its task has lagged for longer than the input keeps
-	// tombstones. The notice stays for seven days.
+	// tombstones. The notice ends when kolk has deleted them, or else after seven days.
 	// Subject: `deletes of plans/3`
 	// See: sources.md#missed-tombstones
 	MissedDeletes = defineRisk("missed-deletes", Info)
@@ -327,8 +328,8 @@ var (
 	// `processed records of repartition topics`
 	Retention = define("retention", Warning)
 	// The brokers ignore `min.compaction.lag.ms`, so a restored versioned store may lack old versions.
-	// Or, with `NewStrict`, compaction can remove rows of a joined table that old records need, which
-	// fires no alert. Every start has the notice.
+	// Or, with `NewStrict`, compaction can remove rows of a joined table that old records need; if
+	// it does, `data-loss` follows. Every start has the notice.
 	// Subject: `compaction of <topic>`
 	// See: requirements.md#hosted-and-kafka-compatible-brokers
 	LostVersions = defineRisk("lost-versions", Info)

@@ -211,6 +211,9 @@ type Node struct {
 	GetsUpdates bool
 	// WrittenStore is the name of the first store that the node writes; empty if there is none.
 	WrittenStore string
+	// RowKeys is set for a table if one user's topic has a record for each row in its changelog, in
+	// the partition of the same number, and a tombstone there deletes the row.
+	RowKeys func(ctx context.Context, topic, changelog string) (RowKey, error)
 	// Together are the names of all stores that the nodes of the operator write. The rows of a key in
 	// one of them are right only with those in the others.
 	Together []string

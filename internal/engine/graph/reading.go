@@ -30,6 +30,10 @@ type Sent struct {
 // headers.
 type Decoder func(key, value []byte, header func(name string) []byte) (k, v any, err error)
 
+// RowKey returns the key of a record as a table stores it, which a producer may have encoded
+// differently.
+type RowKey func(key []byte, header func(name string) []byte) ([]byte, error)
+
 // Hashed returns the bytes of a key that decide its partition.
 func (r *Reading) Hashed(key []byte) []byte { return key[:max(0, len(key)-r.Tail)] }
 

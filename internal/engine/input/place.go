@@ -224,6 +224,9 @@ func (qs *Queues) LoadUpTo(input int, end int64) {
 	}
 }
 
+// LoadEnd returns the first offset of an input that is not loaded first.
+func (qs *Queues) LoadEnd(input int) int64 { return qs.all[input].source.LoadEnd }
+
 // EndLoad says that no record from an offset on is loaded first.
 func (qs *Queues) EndLoad(input int, offset int64) {
 	source := &qs.all[input].source

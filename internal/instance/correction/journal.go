@@ -66,6 +66,14 @@ func Journal(ctx context.Context, c *cluster.Cluster) ([]Entry, error) {
 	return Decode(c.Application, found)
 }
 
+// SetKeys implements worker.Config.SetKeys.
+func SetKeys(ctx context.Context, c *cluster.Cluster) (func(store string, key []byte) bool, error) {
+	all, err := Journal(ctx, c)
+	return func(store string, key []byte) bool {
+		return slices.ContainsFunc(all, func(e Entry) bool { return e.Op == Set && e.Concerns(store, key) })
+	}, err
+}
+
 // Decode returns the corrections among the entries of an application's control topic, the oldest
 // first. The result is not nil.
 func Decode(app string, records map[string]cluster.Entry) ([]Entry, error) {

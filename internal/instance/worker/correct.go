@@ -54,7 +54,8 @@ func (t *Task) Look(ctx context.Context, f func() error) error {
 	return err
 }
 
-func (t *Task) correct(ctx context.Context, decide func(map[string]int64) (Correction, error)) error {
+// commitBeforeChange commits, and returns nil if the task can now take a change from outside.
+func (t *Task) commitBeforeChange(ctx context.Context) error {
 	w := t.Worker()
 	isReady := func() bool {
 		return ctx.Err() == nil && w.state == processing && slices.Contains(w.tasks, t) &&
@@ -66,6 +67,14 @@ func (t *Task) correct(ctx context.Context, decide func(map[string]int64) (Corre
 	// With a transaction of its own, a correction that fails takes no records with it.
 	if !isReady() || !w.commit() || !isReady() || t.HasUncommitted() {
 		return ErrTryAgain
+	}
+	return nil
+}
+
+func (t *Task) correct(ctx context.Context, decide func(map[string]int64) (Correction, error)) error {
+	w := t.Worker()
+	if err := t.commitBeforeChange(ctx); err != nil {
+		return err
 	}
 	offsets := make(map[string]int64)
 	for _, i := range t.inputs {

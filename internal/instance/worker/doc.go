@@ -103,6 +103,7 @@
 //	copy.go, inherited.go                stores from a peer; clocks from other tasks
 //	olderstores.go, removedinputs.go     what a changed topology leaves behind
 //	growninput.go, tombstones.go         inputs that grow; deletes that compaction has removed
+//	deletedrows.go, compactedrows.go     making up for those deletes; joined rows that it has removed
 //	finished.go, ending.go               how far records are finished; the end of the input
 //	delayed.go, oldtimes.go              notices of results that are delayed, or too old
 //	outoforder.go                        notices about the order of records

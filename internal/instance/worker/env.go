@@ -65,6 +65,8 @@ type Config struct {
 	// partner in a join, and that go to a dead letter topic. They may be nil.
 	Dropped, Missed func(drops.Drop)
 	DeadLettered    func(node string, err error)
+	// SetKeys reads which keys of stores the command `state set` has written.
+	SetKeys func(context.Context, *cluster.Cluster) (wasSet func(store string, key []byte) bool, err error)
 	// Trace is called before each record; kolk.Hooks.OnProcess documents it. It may be nil.
 	Trace func(record *kgo.Record, hasState bool) (ctx context.Context, done func(error))
 }

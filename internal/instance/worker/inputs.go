@@ -177,6 +177,10 @@ func (w *Worker) takeFetched(fs kgo.Fetches) {
 			x.fetched(r.task.Inputs().Position(r.input), p.Records, w.clock.wall())
 			r.task.checkTombstones(x)
 		}
+		if x := r.task.joinedRows[r.input]; x != nil {
+			x.fetched(r.task.Inputs().Position(r.input), r.task.Inputs().LoadEnd(r.input), p.Records)
+			r.task.checkJoinedRows(r.input)
+		}
 		r.task.Add(r.input, recs, last.Offset+1, p.LastStableOffset)
 		clear(recs)
 		w.inputs.buffer = recs

@@ -34,6 +34,7 @@ var errOffsetsChanged = errors.New("the committed offsets have changed while the
 // offsetsAtStart is what the start of the instance has found in all changelogs.
 type offsetsAtStart struct {
 	committed cluster.GroupOffsets                    // that the start has compared with the topology
+	inputs    cluster.GroupOffsets                    // the same, also under at-least-once
 	ends      cluster.Listing                         // of the changelogs; any may be missing
 	old       atomic.Pointer[cluster.OldOffsetsError] // until a task finds the offsets right
 }
@@ -41,6 +42,7 @@ type offsetsAtStart struct {
 // LookForOldOffsets is called once, before any task opens. A failure does not end the start,
 // because each task checks its own changelogs.
 func (env *Env) LookForOldOffsets(ctx context.Context, committed cluster.GroupOffsets) {
+	env.atStart.inputs = committed
 	if env.Guarantee != exactlyonce.ExactlyOnce {
 		return
 	}

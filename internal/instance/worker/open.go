@@ -126,6 +126,7 @@ func (o *opener) open() error {
 		return err
 	}
 	o.watchTombstones()
+	o.watchJoinedRows()
 	o.keepOlderStores()
 	if err := o.reportTimes(); err != nil {
 		return err

@@ -83,6 +83,7 @@ type Task struct {
 	positions   positions
 
 	tombstones []*tombstoneWatch // by input; nil for one that fills no table
+	joinedRows []*joinedRows     // by input; nil for one whose rows no stream is joined with
 	drainWatch drainWatch
 
 	// A serde gets no answer: the task tries again at retryAt. The pause before that was retryAfter.
@@ -390,6 +391,9 @@ func (t *Task) report() report.Task {
 	t.reportDelayed(&r, time.Now())
 	t.checkDrained()
 	r.Notices = append(r.Notices, t.reportTombstones()...)
+	for i := range t.joinedRows {
+		t.checkJoinedRows(i)
+	}
 	r.Notices = append(r.Notices, t.outOfOrderNotices()...)
 	r.Notices = append(r.Notices, t.inheritedNotices()...)
 	if invariants.Enabled && !t.Clocks().Unfinished() {

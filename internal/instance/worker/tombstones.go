@@ -60,6 +60,7 @@ type tombstoneWatch struct {
 	unchecked suspect
 	isBusy    bool
 	checkedAt time.Time
+	repair    rowRepair
 }
 
 // The times in the offsets' metadata. The matches of a pattern share theirs.
@@ -96,14 +97,18 @@ func (o *opener) watchTombstones() {
 	now := time.Now().UnixMilli()
 	for _, i := range o.inputs {
 		in, c := o.sub.Inputs[i], &o.committed[i]
-		table := tableOf(flow, in)
-		if table == nil {
+		tables := tablesOf(flow, in)
+		if tables == nil {
 			continue
 		}
+		table := tables[0]
 		declared := slices.IndexFunc(o.sub.Inputs, func(other *graph.Input) bool { return other.Node == in.Node })
 		x := &tombstoneWatch{topic: o.topic(i), source: o.sub.Inputs[declared].Name, last: -1,
-			table: cmp.Or(table.WrittenStore, table.Label())}
+			table: cmp.Or(table.WrittenStore, table.Label()), repair: o.newRowRepair(flow, i, tables)}
 		o.tombstones[i] = x
+		if o.Carried().KeptTime(x.foundClock()) >= 0 {
+			x.repair.ask(o.Inputs().Next(i) + o.Inputs().Lag(i))
+		}
 		x.began = o.Carried().KeptTime(x.beganClock())
 		if c.Next <= 0 {
 			x.began = now
@@ -123,18 +128,18 @@ func (o *opener) watchTombstones() {
 	}
 }
 
-// tableOf returns the first table whose rows are the records of a user's topic, or nil.
-func tableOf(flow *graph.Flow, in *graph.Input) *graph.Node {
+// tablesOf returns the tables whose rows are the records of a user's topic.
+func tablesOf(flow *graph.Flow, in *graph.Input) (tables []*graph.Node) {
 	if in.IsInternal() {
 		return nil
 	}
-	isComputed := func(n *graph.Node) bool { return n.Sends != graph.Events && n.WrittenStore != "" }
+	isComputed := func(n *graph.Node) bool { return n.Sends != graph.Events && n.WrittenStore != "" || n.ReplacesRows }
 	for _, n := range flow.Downstream(isComputed, in.Node) {
 		if n.ReplacesRows {
-			return n
+			tables = append(tables, n)
 		}
 	}
-	return nil
+	return tables
 }
 
 // isRebuilt reports whether a restore removes all traces of deleted rows: the table is restored
@@ -204,29 +209,34 @@ func (t *Task) endTombstoneCheck(x *tombstoneWatch, s suspect, found compaction,
 		t.worker.env.Log.Debug("the check for missed tombstones failed; trying again", "topic", x.topic, "error", err)
 	case found == tombstonesDoubtful:
 		t.Carried().KeepTime(x.foundClock(), time.Now().UnixMilli())
+		x.repair.ask(s.end)
 	case found == tombstonesKept && x.began >= 0 && t.Carried().KeptTime(x.beganClock()) < 0:
 		// Otherwise the next owner would take the rest of a first load for the backlog of a long stop.
 		t.Carried().KeepTime(x.beganClock(), x.began)
 	}
 }
 
-// reportTombstones starts the checks that are due, and returns the notices.
+// reportTombstones starts the checks and repairs that are due, and returns the notices.
 func (t *Task) reportTombstones() (all []notice.Notice) {
-	for _, x := range t.tombstones {
+	for i, x := range t.tombstones {
 		if x == nil {
 			continue
 		}
 		t.checkTombstones(x)
+		t.repairRows(i, x)
 		found := t.Carried().KeptTime(x.foundClock())
 		if found < 0 || time.Since(time.UnixMilli(found)) >= gapNoticeLife {
 			continue
+		}
+		remedy := "list the keys that only the table has with `reconcile`, and remove them with `state erase`"
+		if x.repair.tables != nil {
+			remedy = "wait: kolk deletes them when the task has caught up"
 		}
 		all = append(all, notice.Notice{Kind: notice.MissedDeletes, Task: t.id(), Store: x.table,
 			Subject: fmt.Sprintf("deletes of %s/%d", x.source, t.taskID.Partition),
 			Problem: fmt.Sprintf("table %q may keep deleted rows: by %s, compaction had removed unread records that may "+
 				"have been older than delete.retention.ms", x.table, time.UnixMilli(found).UTC().Format(time.RFC3339)),
-			Remedy: "list the keys that only the table has with `reconcile`, and remove them with `state erase` " +
-				"(docs/sources.md#missed-tombstones)"})
+			Remedy: remedy + " (docs/sources.md#missed-tombstones)"})
 	}
 	return all
 }
