@@ -172,13 +172,17 @@ func (p countCheck) changelogCount(s *graph.Sub) int32 {
 func (p countCheck) changes(counts map[string]int32, hasKept bool) (grown, changed []Change) {
 	for _, s := range p.graph.Subs {
 		ofState := p.changelogCount(s)
-		for _, in := range s.Inputs {
+		for i, in := range s.Inputs {
 			source := in.Source()
 			topic := source.Full(p.app)
 			c, read := Change{Sub: s, Input: in, Was: ofState, Now: counts[topic]}, readCount(p.offsets, topic)
 			// Such a table has no changelog that tells. Its rows would count twice downstream.
 			if c.Was == 0 && hasKept && s.IsChangelog(in) {
 				c.Was = read
+			}
+			// As a mere misfit, it would be advised a Repartition that leaves its waiting records unread.
+			if c.Was == 0 && in.Sorts != nil {
+				c.Was = p.joinedCount(s, i, counts)
 			}
 			hasOtherTasks := c.Was > 0 && c.Now != c.Was && c.Now == s.Tasks(p.app, counts)
 			// A topic whose own count was changed says nothing about where the rows are.
@@ -194,6 +198,19 @@ func (p countCheck) changes(counts map[string]int32, hasKept bool) (grown, chang
 		}
 	}
 	return grown, changed
+}
+
+// joinedCount returns the partition count of a sorting topic if a table without a changelog is
+// joined with it, and has that count too; else 0.
+func (p countCheck) joinedCount(s *graph.Sub, input int, counts map[string]int32) int32 {
+	has := p.internal[s.Inputs[input].Full(p.app)].Partitions
+	isTable := func(i int) bool { return s.IsChangelog(s.Inputs[i]) && counts[s.Inputs[i].Name] == has }
+	for _, c := range s.Copartitioned {
+		if slices.Contains(c.Inputs, input) && slices.ContainsFunc(c.Inputs, isTable) {
+			return has
+		}
+	}
+	return 0
 }
 
 // GrownTables returns the inputs with topology.SourceIsChangelog that have more partitions than the

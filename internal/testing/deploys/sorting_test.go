@@ -346,6 +346,31 @@ func TestRepartitionTakesOverTheSortingTopicOfAGrownInput(t *testing.T) {
 		w.growInput(3)
 		w.expectText(w.running.Failed(), want, true)
 	})
+	withTapes(t, "joined with a table without a changelog", func(w *tapeWorld) {
+		joined := func(before func(stream) stream) *topology.Builder {
+			b := topology.New()
+			rows := b.Table("rows", topic("other").TimedByTimestamp(), few, topology.SourceIsChangelog())
+			before(b.Stream(topic("in").TimedByTimestamp())).
+				JoinTable(rows, func(v, _ string) string { return v }).To(topic("out"))
+			return b
+		}
+		compact := []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact")}}
+		_, err := w.Admin.AlterTopicConfigs(w.T.Context(), compact, "other")
+		w.OK(err)
+		direct := func(s stream) stream { return s }
+		w.running = w.launch(joined(direct), w.dir, false).Ready()
+		w.send("other", "a=row", "b=row", "c=row", "d=row", "e=row", "f=row", "g=row", "h=row")
+		w.leaveWaiting()
+		w.stop()
+		w.growInput(3)
+		w.expectText(w.launch(joined(direct), w.dir, false).Failed(), want, true)
+		takenOver := func(s stream) stream { return s.Repartition("in-sorted", topology.Partitions(2)) }
+		w.running = w.launch(joined(takenOver), w.dir, false).Ready()
+		w.Wait(10 * time.Second)
+		if got := len(w.Read("out")); got != len(w.events) {
+			w.T.Errorf("there are %d results for %d events", got, len(w.events))
+		}
+	})
 }
 
 type forward struct{}
