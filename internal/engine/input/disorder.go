@@ -71,12 +71,18 @@ func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 // liveWithin is by how many ms a task may be behind the wall clock for its input to count as live.
 const liveWithin = 60_000
 
+// backlogWithin is for how many ms after its start a task may get the records of a short downtime,
+// which tasks upstream must first pass on.
+const backlogWithin = 10_000
+
 // idleToCover returns a MaxIdle with which a record of some time would have come before the task
 // passed it. waited is the part of its age that it has spent in this task.
 func (qs *Queues) idleToCover(late, passed, waited int64) int64 {
 	needed := passed - late + max(qs.config.MaxIdle, 0)
 	wall := qs.waits.now + qs.waits.toWall
-	if wall-passed > liveWithin { // in an import or after a downtime, its age says nothing
+	started := qs.waits.startedAt
+	isOfDowntime := late-qs.waits.toWall < started && qs.waits.now-waited-backlogWithin < started
+	if wall-passed > liveWithin || isOfDowntime { // in an import or after a downtime, its age says nothing
 		return needed
 	}
 	return max(needed, wall-late-waited)

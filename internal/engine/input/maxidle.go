@@ -42,6 +42,7 @@ type recordWaits struct {
 	areReported bool
 	now         int64 // at the last Choose
 	toWall      int64 // the wall clock less that of the queues
+	startedAt   int64 // the first now
 	resumedAt   int64 // no wait has begun earlier
 	pausedAt    int64 // when a pause has stopped the sources; never if none has
 	waited      int64 // by the record that Choose has returned
@@ -51,7 +52,7 @@ type recordWaits struct {
 func newRecordWaits(c *Config) recordWaits {
 	areUsed := c.Plan.IsOneLog() && c.MaxIdle > 0 && !c.IsReplay
 	return recordWaits{areUsed: areUsed, areReported: areUsed && len(c.Plan.SortedTopics(c.Sub, c.App)) > 0,
-		resumedAt: noWait, pausedAt: never}
+		startedAt: never, resumedAt: noWait, pausedAt: never}
 }
 
 // restart begins all waits anew. Producers need time to send what they could not in an outage.
@@ -59,6 +60,7 @@ func (w *recordWaits) restart() { w.resumedAt = never }
 
 func (w *recordWaits) noteTime(now int64, isPaused bool) {
 	w.now, w.resumedAt, w.pausedAt = now, min(w.resumedAt, now), min(w.pausedAt, now)
+	w.startedAt = min(w.startedAt, now)
 	if !isPaused {
 		w.pausedAt = never
 	}

@@ -135,6 +135,17 @@ func TestSlowRowFiresTheAlertUnlessTheJoinWaitsForIt(t *testing.T) {
 	}
 }
 
+func TestAlertDoesNotCountADowntimeAsDelay(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		order := func(at, lag time.Duration) lagged { return w.teaOrders(at, at+second, lag)[0] }
+		w.sendLagged(append(w.teaOrders(second, 15*second, 0), order(5500*ms, 5*second))...)
+		w.until(40 * second)
+		w.start(kolk.Config{}, strict(func(b *topology.Builder) { b.Stream(in).GroupByKey().Reduce("mixed", few, mix) }))
+		w.Wait(5 * second)
+		w.expectAlert("have taken up to 5s")
+	})
+}
+
 func TestSlowRowIsReportedAfterARestart(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		first := w.start(kolk.Config{}, strict(directlyPriced))
