@@ -82,7 +82,7 @@ func (r *comparison) insertions(counts map[string]int32) (all []*insertion) {
 				if !in.Feeds(slot) || d.Placement != "" { // the format has the Placement
 					continue
 				}
-				if former := r.formerPlacings(in, d, counts); len(former) > 0 {
+				if former := r.formerPlacings(d, counts, in); len(former) > 0 {
 					all = append(all, &insertion{d, in, partitions, in.Node.Placing(r.app), former, hasInputKeys(s, d)})
 				}
 			}
@@ -100,8 +100,10 @@ func hasInputKeys(s *graph.Sub, d *state.Decl) bool {
 }
 
 // formerPlacings returns the placings of the inputs that have fed a store directly, and now do so
-// through a repartition topic that no task has committed with.
-func (r *comparison) formerPlacings(topic *graph.Input, d *state.Decl, counts map[string]int32) (all []graph.Placing) {
+// through repartition topics that no task has committed with. way leads back from the store to the
+// topic whose writers are looked at.
+func (r *comparison) formerPlacings(d *state.Decl, counts map[string]int32, way ...*graph.Input) (all []graph.Placing) {
+	topic := way[len(way)-1]
 	changesKeys := func(n *graph.Node) bool { return n.Keys != graph.SameKeys }
 	for _, s := range r.graph.Subs {
 		i := slices.IndexFunc(s.Outputs, func(o *graph.Output) bool { return o.Topic == topic.Topic })
@@ -118,12 +120,18 @@ func (r *comparison) formerPlacings(topic *graph.Input, d *state.Decl, counts ma
 		wasSorting := slices.ContainsFunc(offsets, func(c meta.Committed) bool { // it has kept the partitions
 			return c.Meta.Sorting.Topic == topic.Full("")
 		})
-		if !isNewToWriter(toStore, offsets) && !wasSorting || slices.ContainsFunc(upstream, changesKeys) {
+		if slices.ContainsFunc(upstream, changesKeys) {
 			continue
 		}
+		isNew := isNewToWriter(toStore, offsets) || wasSorting
 		for _, in := range s.Inputs {
-			if slices.Contains(upstream, in.Node) {
+			switch {
+			case !slices.Contains(upstream, in.Node):
+			case isNew:
 				all = append(all, in.Node.Placing(r.app))
+			case in.Repartition && !slices.Contains(way, in) && meta.RouteOver(topic.Topic).IsNewTo(offsets...):
+				// The same deploy may have added that topic too, so its reader has no offsets.
+				all = append(all, r.formerPlacings(d, counts, append(slices.Clip(way), in)...)...)
 			}
 		}
 	}

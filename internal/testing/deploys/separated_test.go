@@ -41,6 +41,8 @@ func TestRepartitionThatSeparatesKeysFromStateIsRefused(t *testing.T) {
 		round()
 		w.expectIncompatible(count(func(s stream) stream { return s.Repartition("in") }),
 			`RepartitionAs("in", topology.Librdkafka, topology.Partitions(2))`)
+		w.expectIncompatible(count(func(s stream) stream { return s.Repartition("first").Repartition("second") }),
+			`RepartitionAs("second", topology.Librdkafka, topology.Partitions(2))`)
 		w.deploy(count(func(s stream) stream { return s.RepartitionAs("in", topology.Librdkafka, topology.Partitions(2)) }))
 		round()
 		w.expect(want)
