@@ -76,7 +76,7 @@ func (s *run) grow(r *rand.Rand) {
 	g := &s.growth
 	if g.IsStream && g.HasState && r.IntN(4) == 0 && s.check(s.awaitOffsets(false)) {
 		s.note("grow after a deploy of Repartition")
-		alone(func(s *run, r *rand.Rand) { s.deployRepartition(r, "") })(s, r)
+		alone(func(s *run, r *rand.Rand) { s.deployRepartition(r, s.sortingName()) })(s, r)
 	}
 	if !s.await(g.isDue) || !s.check(s.awaitOffsets(g.AwaitsCommit)) {
 		return
@@ -88,6 +88,21 @@ func (s *run) grow(r *rand.Rand) {
 			s.check(s.resumeAfterGrowth(r))
 		}
 	})(s, r)
+}
+
+// sortingName returns the name that docs/rescaling.md asks for, if the input that grows has a
+// sorting topic; else none.
+func (s *run) sortingName() string {
+	name := s.growth.Topics[0] + "-sorted"
+	for {
+		all, err := s.admin.ListTopics(s.ctx)
+		if err == nil && all.Has(s.application()+"-"+name+"-repartition") {
+			return name
+		}
+		if err == nil || !s.sleep(time.Second) {
+			return ""
+		}
+	}
 }
 
 func (s *run) deployRepartition(r *rand.Rand, name string) {
