@@ -16,7 +16,7 @@ import (
 //
 // Event time is never compared with the wall clock, or each pause of an import would end the
 // sorting. Nothing is stored, so a new owner and a rollback begin the waits anew. A replay gets the
-// released records from its goal, because the operator's clock has moved past them: see nextRelease.
+// released records from its goal, because the operator's clock has moved past them.
 //
 // This is no nudge. The clocks downstream go only as far as the records, so no window closes and no
 // timer fires that is later than those.
@@ -118,9 +118,10 @@ func (lim *limits) passRelease(x *Item, asked *progress.Barrier, s *progress.Sur
 	return true
 }
 
-// nextRelease returns a sorter that a goal takes past its watermark, and the time to which its clock
-// goes; nil if there is none. The other run has released records by the wall clock, while an operator
-// upstream held later ones. See TestReconcileRepeatsAReleaseBehindAnOperatorThatHoldsRecords.
+// nextRelease returns a sorter that a goal takes past its watermark, and the time to which its
+// clock goes; nil if there is none. The other run has released records by the wall clock, while an
+// operator upstream held later ones.
+// See TestReconcileRepeatsAReleaseBehindAnOperatorThatHoldsRecords.
 func (gl *goals) nextRelease() (*Item, int64) {
 	isShortOfGoal := func(x *Item) bool { return gl.limits.gateOf(x.Time).goal > x.Time.Now() }
 	for _, x := range gl.agenda.of(HeldResults) {

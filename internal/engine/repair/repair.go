@@ -122,7 +122,7 @@ func (s Situation) Rebuild(g *graph.Graph) string {
 	return "rebuild all state with `dualrun start LABEL --from earliest`" + s.UnlessCompacted() + s.sideEffects()
 }
 
-// UnlessCompacted returns the condition of a dual run from the earliest records, as the end of a step.
+// UnlessCompacted returns the condition of a rebuild by a dual run, as the end of a step.
 func (s Situation) UnlessCompacted() string {
 	if len(s.Compacted) == 0 {
 		return ""
