@@ -256,6 +256,14 @@ func anyVersion(b *batch, r rec, updates map[name][]rec) found {
 	}
 	from := len(where(f.rows, func(row rec) bool { return row.origin < r.origin }))
 	to := len(where(f.rows, func(row rec) bool { return row.origin <= r.origin }))
+	if b.root.hasDisorder() { // the task has sorted the records, so only the record's own rows tell its turn
+		own := to - from
+		from = slices.IndexFunc(f.rows, func(row rec) bool { return row.origin == r.origin })
+		if from < 0 {
+			return f
+		}
+		to = from + own
+	}
 	if fork, streamIsFirst := b.fork(); !fork.out.isTable() && fork.out != aSplit &&
 		len(where(b.facts[fork.index].events[sent], func(x rec) bool { return x.origin == r.origin })) == 1 {
 		if streamIsFirst {

@@ -111,7 +111,7 @@ func (c *Case) written(source *node) (records []rec) {
 
 func read(b *batch) {
 	records := b.written(b.node)
-	if b.out == aVersioned && b.lagIn > 0 {
+	if b.out == aVersioned && (b.lagIn > 0 || b.hasDisorder()) {
 		b.anyRows = true // it also sends the updates that only change its history
 	}
 	b.keepLast(records, true)
