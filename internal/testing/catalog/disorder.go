@@ -200,7 +200,7 @@ func (n *node) updatesMatter() bool {
 		case m.out == aStream, m.out == aWindowStream:
 			// The updates of a topic's table are its log, unless an operator needs them in time order.
 			isCombined := m.follows((*node).isAggregate) || m.follows((*node).joinsTablesByKey)
-			return m.feeds((*node).needsOrder) || isCombined && m.feeds((*node).hasState)
+			return m.feedsNeedOfOrder() || isCombined && m.feeds((*node).hasState)
 		}
 		return m.updatesMatter()
 	})
@@ -208,6 +208,14 @@ func (n *node) updatesMatter() bool {
 
 func (n *node) joinsTablesByKey() bool {
 	return slices.Contains([]string{"Table.Join", "Table.LeftJoin", "Table.OuterJoin"}, n.name)
+}
+
+// feedsNeedOfOrder reports whether a node downstream needs order, and no InOrder gives it that.
+func (n *node) feedsNeedOfOrder() bool {
+	return slices.ContainsFunc(n.children, func(m *node) bool {
+		endsNeed := m.has(rereads) || m.name == "Stream.InOrder" && m.waitsOutDisorder()
+		return m.needsOrder() || !endsNeed && m.feedsNeedOfOrder()
+	})
 }
 
 // feeds reports whether something is true of a node downstream, short of a topic of the user.

@@ -50,6 +50,8 @@ func TestDisorderMayShowOnlyWhereNothingDependsOnIt(t *testing.T) {
 		{inWindows + "WindowTable.Final", 3, sameRows},
 		{inWindows + "WindowTable.Final", 4, sameSequence},
 		{"Builder.Table", 0, sameRows},
+		{"Builder.Table Table.Stream Stream.Deduplicate", 0, sameSequence},
+		{"Builder.Table Table.Stream Stream.InOrder Stream.Deduplicate", 0, sameRows},
 		{"Builder.Stream Builder.Table Stream.JoinTable", 1, sameSequence},
 	} {
 		if got := withDisorder(x.operators, "0/a@1").nodes[x.node].likenessInAnyOrder(); got != x.want {
