@@ -26,9 +26,9 @@ func (w *Worker) reportTask(t *Task) {
 	}
 }
 
-// reportBeforeCommit reports the tasks whose next report may come too late for their offsets. If the
-// process died after the commit of a wrong result, no owner would ever fire the alert. In a pause,
-// which includes a batch job, each commit may be the last one.
+// reportBeforeCommit reports the tasks whose next report may come too late for their offsets. If
+// the process died after the commit of a wrong result, no owner would ever fire the alert. In a
+// pause, which includes a batch job, each commit may be the last one.
 func (w *Worker) reportBeforeCommit() {
 	isPaused := len(w.pausing.order.Pauses) > 0
 	for _, t := range w.tasks {
