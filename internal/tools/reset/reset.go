@@ -258,9 +258,9 @@ func (p *Plan) choose(ctx context.Context, inv admin.Inventory, o Options) error
 	return nil
 }
 
-// hasNoDropsToKeep reports whether t is the topic of dropped records, and can go. A reset also serves
-// to remove an application, so it leaves that topic only for the sake of its records. No real output
-// lacks those of a shadow, which also forgets the erasures that would hide them.
+// hasNoDropsToKeep reports whether t is the topic of dropped records, and can go. A reset also
+// serves to remove an application, so it leaves that topic only for the sake of its records. No
+// real output lacks those of a shadow, which also forgets the erasures that would hide them.
 func (p *Plan) hasNoDropsToKeep(ctx context.Context, t admin.Topic) (bool, error) {
 	if t.Kind != admin.Dropped {
 		return false, nil
