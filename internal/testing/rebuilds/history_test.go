@@ -223,3 +223,25 @@ func TestPlanSaysThatCompactionCanRefuseADualRun(t *testing.T) {
 		w.run(0, "plan").Says("--from earliest", condition)
 	})
 }
+
+func TestRestoreLeavesOutAnErasedKeyThatAnotherPartitionHasDeleted(t *testing.T) {
+	inWorld(t, func(b *topology.Builder) { b.Table("rows", out, many).Store() }, func(w *world) {
+		producer, err := kgo.NewClient(kgo.SeedBrokers(w.Fake.ListenAddrs()...), kgo.Dialer(w.Net.DialContext),
+			kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		w.OK(err)
+		defer producer.Close()
+		for _, partition := range []int32{1, 0} {
+			r := &kgo.Record{Topic: "out", Partition: partition, Key: []byte("ann"), Value: []byte("5")}
+			w.OK(producer.ProduceSync(w.T.Context(), r).FirstErr())
+			w.Wait(3 * time.Second)
+			if partition == 1 {
+				w.run(0, eraseAnn)
+			}
+		}
+		dir := filepath.Join(w.T.TempDir(), "savepoint")
+		w.run(0, "savepoint create --execute", dir)
+		w.run(0, eraseAnn)
+		w.stop("app")
+		w.run(0, "savepoint restore --replace", dir).Says("leave out erased keys: 1")
+	})
+}

@@ -121,14 +121,14 @@ func (x *erasures) search(ctx context.Context, s *store) error {
 	if len(own) == 0 {
 		return nil
 	}
-	return x.rows(s)(ctx, func(_ int32, r *engine.Record) error {
+	return x.rows(s)(ctx, func(partition int32, r *engine.Record) error {
 		key, err := s.Owner(r.Key)
 		if err != nil { // the row belongs to no key
 			return nil
 		}
 		for _, e := range own {
 			if e.isOf(key) && e.covers(s, r.Key) {
-				e.found(key, r)
+				e.found(key, partition, r)
 			}
 		}
 		return nil
@@ -152,14 +152,16 @@ func (e *erasure) covers(s *store, name []byte) bool {
 	return err == nil && start == e.Window.UnixMilli()
 }
 
-func (e *erasure) found(key []byte, r *engine.Record) {
+func (e *erasure) found(key []byte, partition int32, r *engine.Record) {
 	if e.key == nil {
 		e.key = append([]byte{}, key...)
 	}
+	// Producers may have sent the key to two partitions. A tombstone in one leaves the other's row.
+	name := fmt.Sprint(partition, " ", string(r.Key))
 	if r.Value == nil {
-		delete(e.rows, string(r.Key))
+		delete(e.rows, name)
 	} else {
-		e.rows[string(r.Key)] = true
+		e.rows[name] = true
 	}
 }
 
@@ -226,9 +228,9 @@ func (x *erasures) checkEarlier(ctx context.Context, e *erasure) error {
 	}
 	// The file may be an export of the savepoint, to which later records have brought the key back.
 	s, saved := x.plan.Savepoint, &erasure{Entry: e.Entry, key: e.key, rows: make(map[string]bool)}
-	err := s.Rows(s.Log(e.in.Decl))(ctx, func(_ int32, r *engine.Record) error {
+	err := s.Rows(s.Log(e.in.Decl))(ctx, func(partition int32, r *engine.Record) error {
 		if key, err := e.in.Owner(r.Key); err == nil && saved.isOf(key) && saved.covers(e.in, r.Key) {
-			saved.found(key, r)
+			saved.found(key, partition, r)
 		}
 		return nil
 	})
