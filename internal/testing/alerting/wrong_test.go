@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
@@ -176,7 +177,7 @@ func TestWrongResultIsInTheOffsetsThatPassItsRecord(t *testing.T) {
 			s.OK(err)
 			offset, _ = all.Lookup("in", 0)
 		}
-		m, err := meta.DecodeMeta(offset.Metadata)
+		m, err := meta.DecodeMeta(exactlyonce.SplitMetadata(offset.Metadata))
 		s.OK(err)
 		if m.Wrong[notice.Dropped] == 0 {
 			t.Errorf("the offset has the wrong results %v, want the drop", m.Wrong)
