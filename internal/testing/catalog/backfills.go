@@ -66,6 +66,8 @@ func (c *Case) admitsBackfilled(n *node, x Extra) bool {
 	switch {
 	case c.Grows(), x.hasWindows() && mayBeLate, x.Kind == LastEvents && n.isRacy():
 		return false
+	case x.Kind == LastEvents && n.follows(func(m *node) bool { return m.uses("nulls") }): // see becomesTable
+		return false
 	case x.hasWindows() && !n.canJudgeOld() && c.oldAt(n, x) != nil:
 		return false
 	case x.Kind == RankRows:

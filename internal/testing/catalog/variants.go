@@ -134,7 +134,7 @@ func (n *node) chooseVariant(offer func(option string, isTaken bool, t traits)) 
 	offer(inPlace, inPlaceEntries[n.name] != nil && n.chance(inPlace, 2), 0)
 	switch n.name {
 	case "Builder.Stream":
-		offer("nulls", n.chance("nulls", 3) && !n.isWatched, 0)
+		offer("nulls", n.chance("nulls", 3) && !n.isWatched && !n.becomesTable(), 0)
 		offer("From", n.chance("From", 5), 0)
 		if n.isWatched { // all that is dropped would be a second kind of bad input
 			return
@@ -166,6 +166,14 @@ func (n *node) chooseVariant(offer func(option string, isTaken bool, t traits)) 
 		offer("store with a TTL", n.options == nil && n.chance("recalls", 3), 0)
 		offer("time-outs", n.options == nil, holds|byTask)
 	}
+}
+
+// becomesTable reports whether the records of a stream reach a ToTable. A null may delete a row
+// there, and the models know no nulls in streams.
+func (n *node) becomesTable() bool {
+	return slices.ContainsFunc(n.children, func(m *node) bool {
+		return m.name == "Stream.ToTable" || (m.out == aStream || m.out == aSplit) && m.becomesTable()
+	})
 }
 
 // onlyFeedsTopics reports whether the task of a node has no other input, and no state after it.
