@@ -109,7 +109,9 @@ type topicSource struct {
 }
 
 // needsTombstones reports whether a table or a stream of s has a use for records with a null value.
-func (s *topicSource) needsTombstones(w *wiring) bool { return s.takesNull || s.passesTombstones(w) }
+func (s *topicSource) needsTombstones(w *wiring) bool {
+	return s.takesNull || s.passesTombstones(w.task.Env().IsCompacted)
+}
 
 // addReceiver adds an operator that gets all records of s, also those with a null value.
 func (s *topicSource) addReceiver[K comparable, V any](build func(*wiring) operator.SourceReceive[K, V]) {

@@ -140,11 +140,11 @@ func (x *orderNeeds) logOrderOf(s *topicSource) graph.LogOrder {
 	return 0
 }
 
-// feedsTable reports whether a table without history reads the topic of a source, or gets its
-// tombstones.
+// feedsTable reports whether a table without history reads the topic of a source, or whether its
+// tombstones may delete rows. Any output may turn out to be compacted.
 func (x *orderNeeds) feedsTable(src *node) bool {
 	return slices.ContainsFunc(x.next[src], func(n *node) bool { return n.op == opTableSource && !n.keepsHistory() }) ||
-		slices.ContainsFunc(src.tombstoneEnds, func(e tombstoneEnd) bool { return e.op == opToTable })
+		src.passesTombstones(func(string) bool { return true })
 }
 
 func (n *node) keepsHistory() bool {

@@ -120,22 +120,23 @@ func (e tombstoneEnd) storeIfFiltered() {
 	}
 }
 
-// isOpen reports whether the end takes tombstones in a task. Only the brokers know whether a topic
-// has rows or events.
-func (e tombstoneEnd) isOpen(w *wiring) bool {
+// isOpen reports whether the end takes tombstones. Only the brokers know whether a topic has rows
+// or events. isCompacted is nil if none has rows.
+func (e tombstoneEnd) isOpen(isCompacted func(topic string) bool) bool {
 	switch {
 	case e.kind != sinkNode:
 		return true
 	case e.topic.Repartition:
-		return slices.ContainsFunc(e.b.nodes, func(n *node) bool { return n.from == e.node && n.passesTombstones(w) })
+		return slices.ContainsFunc(e.b.nodes, func(n *node) bool {
+			return n.from == e.node && n.passesTombstones(isCompacted)
+		})
 	}
-	isCompacted := w.task.Env().IsCompacted
 	return !e.isFiltered && isCompacted != nil && isCompacted(e.topic.Name)
 }
 
 // passesTombstones reports whether the streams of a source have any use for its tombstones.
-func (n *node) passesTombstones(w *wiring) bool {
-	return slices.ContainsFunc(n.tombstoneEnds, func(e tombstoneEnd) bool { return e.isOpen(w) })
+func (n *node) passesTombstones(isCompacted func(topic string) bool) bool {
+	return slices.ContainsFunc(n.tombstoneEnds, func(e tombstoneEnd) bool { return e.isOpen(isCompacted) })
 }
 
 // wireTombstones returns the operator.Receiver.Delete of a source, which decodes keys into key.
@@ -143,7 +144,7 @@ func (n *node) wireTombstones(w *wiring, key any) func(*engine.Rec) {
 	var ends []*graph.Node
 	var takers []func(*engine.Rec)
 	for _, e := range n.tombstoneEnds {
-		if !e.isOpen(w) {
+		if !e.isOpen(w.task.Env().IsCompacted) {
 			continue
 		}
 		if take := e.takeTombstones(w, key, e.isFiltered); take != nil {

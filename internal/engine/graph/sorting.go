@@ -27,8 +27,8 @@ type Sorting struct {
 	HasUnsorted    bool
 	WriterDisorder int64
 	// SkipsOldRows is set for a repartition topic with the rows of a Table. The table skips a row if
-	// it has taken a later one of that key in the log, as compaction would. A ToTable does that only
-	// with tombstones.
+	// it has taken a later one of that key in the log, as compaction would. A ToTable and a sink do
+	// that only with tombstones.
 	SkipsOldRows bool
 	// TakesAnyOrder is set for a repartition topic that is not sorted, because its records only reach
 	// aggregations that commute.

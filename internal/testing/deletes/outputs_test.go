@@ -84,3 +84,27 @@ func TestDeployStoresAFilteredTable(t *testing.T) {
 		}
 	})
 }
+
+// Sorting puts the last row before the tombstone, whose time is a guess.
+func TestRowThatFollowsItsTombstoneStaysInAnOutput(t *testing.T) {
+	for name, write := range map[string]func(stream){
+		"sink":        func(s stream) { s.To(out) },
+		"Repartition": func(s stream) { s.Repartition("again").ToTable("rows", many).To(out) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			apptest.Run(t, map[string]int32{"users": 1}, func(w *apptest.World) {
+				w.Create("out", 1, "cleanup.policy", "compact")
+				b := topology.New()
+				s := b.Stream(timedUsers)
+				s.GroupByKey().Reduce("last", many, second)
+				write(s)
+				w.Start(b, w.Config("app")).Ready()
+				at := time.Now()
+				w.SendAtOnce(row("ann", dated("oslo", at.Add(-time.Second))), row("bo", dated("bern", at)),
+					row("ann", ""), row("ann", dated("rome", at.Add(-100*time.Millisecond))), row("bo", ""))
+				w.Wait(time.Minute)
+				equal(t, "output", written(w, "out"), "[ann=oslo ann=rome bo=bern bo=]")
+			})
+		})
+	}
+}
