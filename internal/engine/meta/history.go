@@ -3,6 +3,7 @@ package meta
 import (
 	"fmt"
 	"sort"
+	"strconv"
 	"strings"
 )
 
@@ -55,6 +56,17 @@ func StartClock(store string, log uint16) Clock {
 
 // RemovedClock has the wall clock time at which a task first ran without an input, by NameHash.
 func RemovedClock(input uint32) Clock { return removedClock.of(fmt.Sprintf("%08x", input)) }
+
+// RemovedInputs returns the inputs that have a RemovedClock, by NameHash.
+func (m *Meta) RemovedInputs() (names []uint32) {
+	for c := range m.Clocks {
+		owner, isRemoved := removedClock.ownerOf(c)
+		if name, err := strconv.ParseUint(owner, 16, 32); isRemoved && err == nil {
+			names = append(names, uint32(name))
+		}
+	}
+	return names
+}
 
 // LostClock has the wall clock time at which a user gave up the records that waited in a removed
 // store, by its full name.

@@ -36,6 +36,9 @@ type Result struct {
 	Older map[string]map[meta.Clock]int64
 	// Lost has the full names of the removed stores whose waiting records the user has given up.
 	Lost []string
+	// FormerInputs has, by the store of a table with graph.Node.RowKeys, the NameHash of each topic
+	// that no longer feeds the table, but may have left rows there.
+	FormerInputs map[string][]uint32
 
 	accepted map[partitionKey]meta.Gap // see AcceptedGap
 }
@@ -112,7 +115,11 @@ func CompareState(
 	if err != nil {
 		return nil, err
 	}
-	out := &Result{Since: r.added, Notices: slices.Clone(g.Notices)}
+	group, err := r.past.Group(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := &Result{Since: r.added, Notices: slices.Clone(g.Notices), FormerInputs: r.formerInputs(group)}
 	for _, f := range found {
 		if err := f.err(allow, r.situation); err != nil {
 			out.Faults = append(out.Faults, err)

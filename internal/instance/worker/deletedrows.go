@@ -65,7 +65,11 @@ func (o *opener) newRowRepair(flow *graph.Flow, i int, tables []*graph.Node) row
 	}
 	x := &deletedrows.Tables{Input: in, Partition: o.taskID.Partition, RowKeys: tables[0].RowKeys}
 	for _, n := range tables {
-		x.Stores = append(x.Stores, flow.StoreOf(n))
+		d := flow.StoreOf(n)
+		if len(o.env.Past.FormerInputs[d.Name]) > 0 { // the topic lacks the rows of these
+			return rowRepair{}
+		}
+		x.Stores = append(x.Stores, d)
 	}
 	return rowRepair{tables: x}
 }
@@ -120,7 +124,10 @@ func (t *Task) deleteMissedRows(
 		return 0, err
 	}
 	rows.Spare(func(key []byte) bool {
-		return slices.ContainsFunc(tables.Stores, func(d *state.Decl) bool { return wasSet(d.Name, key) })
+		return slices.ContainsFunc(tables.Stores, func(d *state.Decl) bool {
+			// The journal has the name that the store had at the time of the command.
+			return wasSet(d.Name, key) || d.OldName != "" && wasSet(d.OldName, key)
+		})
 	})
 	for rows.Len() > 0 && err == nil {
 		err = onWorker(func() error {

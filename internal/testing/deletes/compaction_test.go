@@ -21,6 +21,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/registry"
+	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -162,6 +163,69 @@ func TestRepairSparesRowsThatWereSet(t *testing.T) {
 		s.start()
 		equal(t, "rows", s.rows(), "[bo cy di]")
 	})
+}
+
+func TestRepairSparesRowsThatWereSetBeforeARenaming(t *testing.T) {
+	withService(t, storedTable, func(s *service) {
+		s.put("bo", "ann")
+		s.start()
+		s.command("state set rows di bern --execute")
+		s.missDeletes("cy", "ann")
+		s.declare = func(b *topology.Builder) {
+			t := b.Table("people", users, many, store.Renamed("rows"))
+			t.Store()
+			t.To(out)
+		}
+		s.start()
+		equal(t, "rows", s.rows(), "[bo cy di]")
+	})
+}
+
+func TestNoRepairOfATableWithRowsOfAFormerInput(t *testing.T) {
+	tableOf := func(first topology.Topic[string, string], more ...topology.Topic[string, string]) func(*topology.Builder) {
+		return func(b *topology.Builder) {
+			s := b.Stream(first)
+			for _, other := range more {
+				s = s.Merge(b.Stream(other))
+			}
+			t := s.ToTable("rows", many)
+			t.Store()
+			t.To(out)
+		}
+	}
+	old := topic("orders")
+	for name, c := range map[string]struct {
+		before, after func(*topology.Builder)
+		isOldRead     bool
+	}{
+		"merged":   {tableOf(users, old), tableOf(users), false},
+		"sorted":   {tableOf(timedUsers, old.TimedByTimestamp()), tableOf(timedUsers), false},
+		"replaced": {tableOf(old), tableOf(users), false},
+		"read for another purpose": {tableOf(users, old), func(b *topology.Builder) {
+			tableOf(users)(b)
+			b.Stream(old).Peek(func(_, _ string) {})
+		}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withService(t, c.before, func(s *service) {
+				s.SendAtOnce(&kgo.Record{Topic: "orders", Key: []byte("di"), Value: []byte("bern")})
+				s.start()
+				s.OK(s.running.Stop())
+				s.declare = c.after
+				s.put("bo", "ann")
+				s.start()
+				s.missDeletes("cy", "ann")
+				if !c.isOldRead { // brokers expire such offsets
+					_, err := s.Admin.DeleteOffsets(s.T.Context(), "app",
+						kadm.TopicsSet{"orders": {0: {}}, "app-orders-sorted-repartition": {0: {}}})
+					s.OK(err)
+				}
+				s.start()
+				equal(t, "rows", s.rows(), "[ann bo cy di]")
+				equal(t, "notice", s.hasNotice("deletes of users/0"), "true")
+			})
+		})
+	}
 }
 
 func TestRepairOfManyRowsSurvivesARestart(t *testing.T) {
