@@ -54,6 +54,8 @@ func (s *onDemand) writesOtherBytes(sent graph.Sent, theirs, own string) bool {
 	switch {
 	case theirs == "bytes" || own == "bytes" || own == "none":
 		return false
+	case theirs == "uuid" && own == "string": // a UUID is written as text
+		return false
 	case theirs == own: // the order of JSON members changes no value, but it moves a key to another partition
 		return s.at.Key && !hasSchema(own) && s.encodesOtherwise(given, sent.Bytes)
 	case !isKnown(theirs) || !isKnown(own): // a serde of the user may well write the bytes of another one

@@ -296,3 +296,12 @@ func TestSendWorksWhileTheReadersRegistryIsDown(t *testing.T) {
 		}
 	})
 }
+
+func TestSendOfAUUIDToATopicOfStrings(t *testing.T) {
+	inWorld(t, topics{"in": 4}, oneTable, func(w *world) {
+		a := w.start()
+		token, err := a.App.Send(w.T.Context(), topology.NewTopic("in", serde.UUID(), serde.String()), [16]byte{15: 7}, "v")
+		w.OK(err)
+		w.expect(a, token, "00000000-0000-0000-0000-000000000007", "v")
+	})
+}
