@@ -36,7 +36,7 @@ type sourceKeys struct {
 	peers  []*node // the sources that must be co-partitioned, with this one
 	leader *node   // nil if the bytes of the topic's own keys decide
 	// These are as in graph.Placing.
-	isKeyed, hasTable, canFollow bool
+	isKeyed, isJoined, hasTable, canFollow bool
 }
 
 func (n *node) setKeys(key anyCodec) { n.key, n.keyType = key, key.typ.Of }
@@ -115,8 +115,13 @@ func (b *Builder) placeKeys() {
 		}
 	}
 	for _, n := range b.nodes {
-		for _, src := range sourcesOf(slices.Concat(n.copartitioned...)) {
-			src.isKeyed = true
+		for _, sides := range n.copartitioned {
+			for _, src := range sourcesOf(sides) {
+				src.isKeyed, src.isJoined = true, src.isJoined || len(sides) > 1
+			}
+		}
+		if n.partitionsLike != nil {
+			n.isJoined, n.partitionsLike.isJoined = true, true
 		}
 		if n.run.ReplacesRows {
 			for _, src := range n.sources() {
@@ -272,7 +277,7 @@ func (n *node) placing(app string) graph.Placing {
 	by := n.placedBy()
 	p := graph.Placing{Own: n.root().keys(), Key: by.keys(), At: by.keyTarget(app), Hash: by.hash, ByKey: by.byKey,
 		IsByValue: by.hasPartitioner && by.byKey == nil, TakesAnyHash: n.takesAnyHash(),
-		IsKeyed: n.isKeyed, IsTable: n.hasTable, CanFollow: n.canFollow}
+		IsKeyed: n.isKeyed, IsJoined: n.isJoined, IsTable: n.hasTable, CanFollow: n.canFollow}
 	if len(n.peers) > 0 {
 		p.Group, p.BindKey = 1+n.peers[0].id, n.keyEncoder(app)
 	}

@@ -101,6 +101,9 @@ type Placing struct {
 	// IsKeyed is set if a built-in operator needs all records of a key in one task. IsTable is set if
 	// the records are rows.
 	IsKeyed, IsTable bool
+	// IsJoined is set if the records meet those of other sources in a join or a cogroup, and not only
+	// through a merge.
+	IsJoined bool
 	// CanFollow is set for a repartition topic that takes the declared hash of the group's other
 	// topics.
 	CanFollow bool

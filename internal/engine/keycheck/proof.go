@@ -33,6 +33,9 @@ type Key struct {
 	Hashed    []byte // the bytes that have decided the partition
 	Decoded   any    // a pointer, or nil
 	Partition int32
+	// A key of a stream can have records that were done when the instance started, and later ones.
+	// With neither, the application never reads it. The rows of a table are always pending.
+	IsDone, IsPending bool
 }
 
 // Sample has keys of an input. That of a repartition topic has none, since kolk places them itself.
@@ -51,6 +54,13 @@ func (s *Sample) Fit() (fit graph.HashFit) {
 		fit.Add(k.Hashed, k.Partition, s.Partitions)
 	}
 	return fit
+}
+
+// with returns a sample of the keys for which keep returns true.
+func (s *Sample) with(keep func(Key) bool) *Sample {
+	part := *s
+	part.Keys = slices.DeleteFunc(slices.Clone(s.Keys), func(k Key) bool { return !keep(k) })
+	return &part
 }
 
 // spell returns the bytes that a key would have in the topic, as far as they are known.
@@ -112,13 +122,18 @@ func (s *Sample) splitKeys() string {
 	if !s.IsKeyed || s.IsTable {
 		return ""
 	}
-	homes, isSplit := make(map[string]int32), make(map[string]bool)
+	s = s.with(func(k Key) bool { return k.IsDone || k.IsPending })
+	homes, isSplit := make(map[string]Key), make(map[string]bool)
 	for _, k := range s.Keys {
 		name := string(s.spell(k))
-		if home, ok := homes[name]; ok && home != k.Partition {
-			isSplit[name] = true
+		if home, ok := homes[name]; ok && home.Partition != k.Partition {
+			// A refusal saves nothing if the key is split already, and only one producer goes on.
+			isOver := home.IsDone && k.IsDone && !(home.IsPending && k.IsPending)
+			if !isOver {
+				isSplit[name] = true
+			}
 		}
-		homes[name] = k.Partition
+		homes[name] = k
 	}
 	if !s.areMany(int64(len(isSplit))) {
 		return ""
@@ -144,10 +159,16 @@ type Conflict struct{ Topic, Problem, Remedy string }
 
 // Conflict returns nil unless the samples prove one.
 func (g Group) Conflict() *Conflict {
-	odd := slices.DeleteFunc(slices.Clone(g), (*Sample).isAsDeclared)
-	for _, s := range append(odd, g...) { // so that the error names the topic whose declaration is wrong
-		for _, other := range g {
-			if problem := s.against(other); problem != "" {
+	// The producers of other keys may be gone. They would refuse each start until retention ends.
+	var pending Group
+	for _, s := range g {
+		pending = append(pending, s.with(func(k Key) bool { return k.IsPending }))
+	}
+	isJoined := slices.ContainsFunc(g, func(s *Sample) bool { return s.IsJoined })
+	odd := slices.DeleteFunc(slices.Clone(pending), (*Sample).isAsDeclared)
+	for _, s := range append(odd, pending...) { // so that the error names the topic whose declaration is wrong
+		for _, other := range pending {
+			if problem := s.against(other, isJoined); problem != "" {
 				return &Conflict{s.Topic, problem, g.remedy()}
 			}
 		}
@@ -161,7 +182,7 @@ func (g Group) Conflict() *Conflict {
 }
 
 // against says why many keys of s are not where another topic has them, or returns "".
-func (s *Sample) against(other *Sample) string {
+func (s *Sample) against(other *Sample, isJoined bool) string {
 	theirs, isKnown := other.hash()
 	isProven := isKnown && (other.IsInternal || IsProof(int64(len(other.Keys)), other.Partitions))
 	// The rows of a table with several hashes may all have been written again, in the right
@@ -170,7 +191,11 @@ func (s *Sample) against(other *Sample) string {
 	if s == other || !isProven || s.IsTable && !hasOneHash {
 		return ""
 	}
-	lost := other.missing(s)
+	mustMeet := s
+	if !isJoined { // merged topics are right as long as each has keys of its own
+		mustMeet = s.sharedWith(other)
+	}
+	lost := other.missing(mustMeet)
 	ours, isKnown := lost.Usual()
 	if !isKnown || !s.areMany(lost.Keys()) {
 		return ""
@@ -181,6 +206,15 @@ func (s *Sample) against(other *Sample) string {
 	}
 	return fmt.Sprintf("%d of %d sampled keys cannot meet the equal keys of %s, because %s",
 		lost.Keys(), len(s.Keys), other.Topic, cause)
+}
+
+// sharedWith returns a sample of the keys that another one has too.
+func (s *Sample) sharedWith(other *Sample) *Sample {
+	has := make(map[string]bool)
+	for _, k := range other.Keys {
+		has[string(other.spell(k))] = true
+	}
+	return s.with(func(k Key) bool { return has[string(other.spell(k))] })
 }
 
 // isAsDeclared reports whether all keys have the partitions and bytes that the topology declares.

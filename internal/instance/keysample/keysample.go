@@ -94,9 +94,44 @@ func (g group) mayConflict() bool {
 type sample struct {
 	keys   keycheck.Group
 	checks []keycheck.PartitionCheck // of the user's topics
+	began  positions                 // from which on keys are pending
 	// past has old keys that the application will not read. They prove nothing, since their producers
 	// may be gone, but stores may have them.
 	past graph.HashFit
+}
+
+// place is a partition of a topic.
+type place struct {
+	topic     string
+	partition int32
+}
+
+// position is where the application begins to read a partition.
+type position struct {
+	next int64
+	// skips is set if a start position may leave out the records before next, so they are not done.
+	skips bool
+}
+
+// positions has those of a group's streams. A partition without one is read from its beginning.
+type positions map[place]position
+
+// positionsAt returns the present positions.
+func (g group) positionsAt(ranges []changelog.Range, committed cluster.GroupOffsets) positions {
+	all := make(positions)
+	for _, in := range g {
+		for _, r := range ranges {
+			if r.Topic != in.topic || in.IsTable {
+				continue
+			}
+			at := position{next: committed.At(r.Topic, r.Partition).Next}
+			if at.next < 0 && in.hasStart {
+				at = position{next: r.End, skips: true}
+			}
+			all[place{r.Topic, r.Partition}] = at
+		}
+	}
+	return all
 }
 
 // conflict returns nil unless the sample proves that keys do not meet.
@@ -108,8 +143,10 @@ func (s *sample) conflict() *changelog.TopicError {
 }
 
 // read samples a group. It returns nil if the topics have fewer than atLeast offsets. ctx must be
-// one for serdes.
-func (g group) read(ctx context.Context, c *cluster.Cluster, atLeast int64, withPast bool) (*sample, error) {
+// one for serdes. If began is nil, the application begins now.
+func (g group) read(
+	ctx context.Context, c *cluster.Cluster, began positions, atLeast int64, withPast bool,
+) (*sample, error) {
 	ranges, err := c.Ranges(ctx, cluster.Stable, g.users()...)
 	if err != nil {
 		return nil, err
@@ -122,12 +159,16 @@ func (g group) read(ctx context.Context, c *cluster.Cluster, atLeast int64, with
 		return nil, nil
 	}
 	var committed cluster.GroupOffsets
-	if offsets > perPartition && g[0].Group != 0 { // a global table has no offsets
+	needsOffsets := offsets > perPartition || began == nil && offsets >= keycheck.FewestKeys
+	if needsOffsets && g[0].Group != 0 { // a global table has no offsets
 		if committed, err = c.Committed(ctx, false); err != nil {
 			return nil, err
 		}
 	}
-	found := new(sample)
+	if began == nil {
+		began = g.positionsAt(ranges, committed)
+	}
+	found := &sample{began: began}
 	for _, in := range g {
 		keys := &keycheck.Sample{Placing: in.Placing, Topic: in.topic, IsInternal: in.reading == nil,
 			Partitions: in.partitions}
@@ -153,7 +194,7 @@ func (g group) read(ctx context.Context, c *cluster.Cluster, atLeast int64, with
 		for _, r := range old {
 			found.past.Add(in.reading.Hashed(r.key), r.partition, in.partitions)
 		}
-		keys.Keys = in.keysOf(ctx, records, &check)
+		keys.Keys = in.keysOf(ctx, records, began, &check)
 		found.checks = append(found.checks, check)
 	}
 	for i, in := range g {
@@ -230,23 +271,32 @@ func readRanges(ctx context.Context, c *cluster.Cluster, ranges []changelog.Rang
 }
 
 // keysOf returns the different keys of some records, and counts all records in check.
-func (in input) keysOf(ctx context.Context, records []record, check *keycheck.PartitionCheck) (keys []keycheck.Key) {
+func (in input) keysOf(
+	ctx context.Context, records []record, began positions, check *keycheck.PartitionCheck,
+) (keys []keycheck.Key) {
 	var decoder graph.Decoder
 	if in.Group != 0 && len(records) >= keycheck.FewestKeys {
 		decoder = tryBind(func() (graph.Decoder, error) { return in.reading.Bind(ctx, in.topic, serde.Reads) })
 	}
-	type place struct {
+	type placedKey struct {
 		key       string
 		partition int32
 	}
-	isSeen := make(map[place]bool)
+	indexes := make(map[placedKey]int) // in keys
 	for _, r := range records {
 		hashed := in.reading.Hashed(r.key)
 		readable := func() string { return keycheck.Readable(string(r.key)) }
 		check.Count(hashed, in.partitions, r.partition, in.Hash.Partition(hashed, in.partitions), r.offset, readable)
-		if at := (place{string(hashed), r.partition}); !isSeen[at] {
-			isSeen[at] = true
+		at := placedKey{string(hashed), r.partition}
+		if _, isSeen := indexes[at]; !isSeen {
+			indexes[at] = len(keys)
 			keys = append(keys, keycheck.Key{Hashed: hashed, Decoded: decodeKey(decoder, r.key), Partition: r.partition})
+		}
+		switch k, from := &keys[indexes[at]], began[place{in.topic, r.partition}]; {
+		case r.offset >= from.next:
+			k.IsPending = true
+		case !from.skips:
+			k.IsDone = true
 		}
 	}
 	return keys

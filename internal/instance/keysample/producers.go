@@ -19,6 +19,9 @@ type producers struct {
 	// end.
 	proven     []graph.KeyHash
 	partitions int32
+	// byTopic has the hash of each topic for which the last sample was a proof. Merged topics may
+	// have different ones.
+	byTopic map[string]graph.KeyHash
 }
 
 // remember takes what earlier runs have proven, and the oldest keys of the topics.
@@ -26,7 +29,7 @@ func (p *producers) remember(proven []graph.KeyHash, oldest graph.HashFit) {
 	p.proven, p.all = proven, p.all.Plus(oldest)
 }
 
-// add takes a sample. It reports whether proven has changed.
+// add takes a sample. It reports whether proven has changed in a way that is worth saving.
 func (p *producers) add(g keycheck.Group) (isNews bool) {
 	var fit graph.HashFit
 	for _, s := range g {
@@ -36,13 +39,25 @@ func (p *producers) add(g keycheck.Group) (isNews bool) {
 		return false
 	}
 	p.last, p.all, p.partitions = fit, p.all.Plus(fit), g[0].Partitions
-	hash, isKnown := fit.Usual()
-	if !isKnown || !keycheck.IsProof(fit.Keys(), p.partitions) || hash == p.lastProven() {
+	p.byTopic = make(map[string]graph.KeyHash)
+	for _, s := range g {
+		if hash, isProven := p.proofIn(s.Fit()); isProven {
+			p.byTopic[s.Topic] = hash
+		}
+	}
+	hash, isProven := p.proofIn(fit)
+	if !isProven {
 		return false
 	}
+	isNews = hash != p.lastProven()
 	isSame := func(h graph.KeyHash) bool { return h == hash }
 	p.proven = append(slices.DeleteFunc(slices.Clone(p.proven), isSame), hash)
-	return true
+	return isNews
+}
+
+func (p *producers) proofIn(fit graph.HashFit) (_ graph.KeyHash, isProven bool) {
+	hash, isKnown := fit.Usual()
+	return hash, isKnown && keycheck.IsProof(fit.Keys(), p.partitions)
 }
 
 // lastProven is Java if no hash was proven.
@@ -56,11 +71,15 @@ func (p *producers) lastProven() graph.KeyHash {
 // isAmbiguous reports whether more keys could change the result of hash.
 func (p *producers) isAmbiguous() bool { return p.last.IsAmbiguous() }
 
-// hash returns the hash of the producers. isSure is set if no key is known to be elsewhere, and
-// enough keys were seen.
-func (p *producers) hash() (_ graph.KeyHash, isSure bool) {
+// hash returns the hash of a topic's producers. isSure is set if no key is known to be elsewhere,
+// and enough keys were seen.
+func (p *producers) hash(topic string) (_ graph.KeyHash, isSure bool) {
 	hash := p.lastProven()
-	if !p.last.Fits(hash) {
+	switch own, hasOwn := p.byTopic[topic]; {
+	case p.last.Fits(hash):
+	case hasOwn:
+		hash = own
+	case len(p.proven) == 0: // only a proof replaces a proof, or one stray would move the keys of Send
 		hash, _ = p.last.Usual()
 	}
 	hadOthers := slices.ContainsFunc(p.proven, func(h graph.KeyHash) bool { return h != hash })

@@ -46,7 +46,7 @@ func Look(ctx context.Context, c *cluster.Cluster) (r Report, err error) {
 			}
 		}
 		g = slices.DeleteFunc(g, func(in input) bool { return in.reading != nil && in.partitions < 1 })
-		found, readErr := g.read(ctx, c, 0, false)
+		found, readErr := g.read(ctx, c, nil, 0, false)
 		if readErr != nil {
 			err = cmp.Or(err, readErr)
 			continue

@@ -56,6 +56,9 @@ type watched struct {
 	isUnsaved    bool // it lacks the latest proven hash
 	isSuspect    bool // the last sample had keys that the topology does not declare
 	hasSample    bool
+	// positions are those at the start of the instance. Its tasks may process a record before a
+	// sample sees it.
+	positions positions
 
 	reading              *reading  // nil unless a sample is being read
 	began, next, awaited time.Time // of the first sample, the next one for Hash, and the last one of Await
@@ -92,7 +95,7 @@ func (s *Sampler) Hash(topic string) (_ graph.KeyHash, isSure bool) {
 	if !time.Now().Before(w.next) {
 		s.begin(w, 0)
 	}
-	return w.hash()
+	return w.hash(topic)
 }
 
 // Await samples a topic unless its hash is known. While several hashes fit, it does so every ten
@@ -278,11 +281,11 @@ func (s *Sampler) begin(w *watched, atLeast int64) *reading {
 		return r
 	}
 	w.reading = r
-	needsPast := !w.isRemembered && w.id.global == ""
+	needsPast, began := !w.isRemembered && w.id.global == "", w.positions
 	s.running.Go(func() {
 		defer close(r.done)
 		g := s.inputsOf(w)
-		found, proven, err := s.read(g, atLeast, needsPast && g.isUndeclared())
+		found, proven, err := s.read(g, began, atLeast, needsPast && g.isUndeclared())
 		if r.err = err; err != nil && s.ctx.Err() == nil {
 			s.c.Log.Debug("cannot sample keys", "topics", g.users(), "error", err)
 		}
@@ -297,8 +300,12 @@ func (s *Sampler) begin(w *watched, atLeast int64) *reading {
 			w.postpone()
 		}
 		if found == nil {
+			if err == nil && began == nil {
+				w.positions = positions{} // the topics are nearly empty, so all that can prove something is new
+			}
 			return
 		}
+		w.positions = found.began
 		if needsPast {
 			w.remember(proven, found.past)
 		}
@@ -328,10 +335,12 @@ func (s *Sampler) inputsOf(w *watched) group {
 }
 
 // read returns a sample, and with needsPast the hashes that earlier runs have proven.
-func (s *Sampler) read(g group, atLeast int64, needsPast bool) (_ *sample, proven []graph.KeyHash, _ error) {
+func (s *Sampler) read(
+	g group, began positions, atLeast int64, needsPast bool,
+) (_ *sample, proven []graph.KeyHash, _ error) {
 	ctx, cancel := context.WithTimeout(s.ctx, sampleWithin)
 	defer cancel()
-	found, err := g.read(ctx, s.c, atLeast, needsPast)
+	found, err := g.read(ctx, s.c, began, atLeast, needsPast)
 	if found == nil || !needsPast {
 		return found, nil, err
 	}

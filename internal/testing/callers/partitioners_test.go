@@ -315,12 +315,12 @@ func TestInputsThatFillAfterTheStartStopTheInstance(t *testing.T) {
 		if err := a.Failed(); !says(err, "add .Repartitioned() to the Topic of in") || time.Since(began) > 10*time.Second {
 			t.Fatalf("after %v: %v", time.Since(began), err)
 		}
+		w.write(java, "in", customers) // the producer goes on
 		w.refused("add .PartitionedAs(topology.Librdkafka) to the Topic of side, and add .Repartitioned() to the Topic of in")
 
 		w.declare = joining(in.Repartitioned(), topic("side").PartitionedAs(topology.Librdkafka))
 		before := len(w.Read("out"))
 		w.start()
-		w.write(java, "in", customers)
 		w.Wait(5 * time.Second)
 		if got := len(w.Read("out")) - before; got != customers {
 			t.Errorf("the stored rows have met %d orders", got)
@@ -359,4 +359,112 @@ func TestTwoClientsWithTheirOwnKeysAreAggregated(t *testing.T) {
 			w.expect(a, "", fmt.Sprint("d", i), customer(i))
 		}
 	})
+}
+
+func TestProcessedRecordsOfAScriptRefuseNoStart(t *testing.T) {
+	for name, declare := range map[string]func(*topology.Builder) table{
+		"join": joining(in, topic("side")),
+		"aggregation": func(b *topology.Builder) table {
+			b.Stream(in).To(topic("out"))
+			return collecting(in)(b)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, shopTopics, declare, func(w *world) {
+				w.write(java, "side", customers)
+				w.write(java, "in", customers)
+				a := w.start()
+				w.Wait(5 * time.Second)
+				w.write(python, "in", customers)
+				if err := a.Failed(); !says(err, "add .Repartitioned() to the Topic of in") {
+					t.Fatalf("the script has run: %v", err)
+				}
+				refusals, before := w.plan().Refusals, len(w.Read("out"))
+				a = w.start()
+				w.write(java, "in", customers)
+				w.write(python, "in", 3) // makes the instance take another sample
+				w.Wait(15 * time.Second)
+				if got := len(w.Read("out")) - before; got < customers || len(refusals) > 0 {
+					t.Errorf("%d new results; plan refuses %q", got, refusals)
+				}
+				w.OK(a.Stop())
+			})
+		})
+	}
+}
+
+func TestRecordsBeforeTheStartPositionRefuseNoStart(t *testing.T) {
+	inWorld(t, shopTopics, func(b *topology.Builder) table {
+		t := b.Table("rows", topic("side"), many)
+		b.Stream(in, topology.From(topology.Latest)).JoinTable(t, both).To(topic("out"))
+		return t.Store()
+	}, func(w *world) {
+		w.write(java, "side", customers)
+		w.write(python, "in", customers)
+		a := w.start()
+		w.Wait(5 * time.Second)
+		w.write(java, "in", customers)
+		w.Wait(15 * time.Second)
+		if got := len(w.Read("out")); got != customers {
+			t.Errorf("%d orders are joined", got)
+		}
+		w.OK(a.Stop())
+	})
+}
+
+func TestMergedTopicsOfTwoClientsAreRefusedOnlyForSharedKeys(t *testing.T) {
+	side := topic("side")
+	merged := func(b *topology.Builder) topology.Stream[string, string] { return b.Stream(in).Merge(b.Stream(side)) }
+	for name, declare := range map[string]func(*topology.Builder) table{
+		"aggregation": func(b *topology.Builder) table { return merged(b).GroupByKey().Reduce("rows", many, both).Store() },
+		"ToTable":     func(b *topology.Builder) table { return merged(b).ToTable("rows", many).Store() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, shopTopics, declare, func(w *world) {
+				w.write(python, "side", customers)
+				w.write(producer{"d%d", java.partition}, "in", customers)
+				a := w.start()
+				w.Wait(5 * time.Second)
+				for i := range customers {
+					w.expect(a, "", customer(i), customer(i))
+					w.expect(a, "", fmt.Sprint("d", i), customer(i))
+				}
+				for i := range 10 {
+					w.send(a, side, customer(i), "sent")
+				}
+				for _, r := range w.Read("side") {
+					if want := python.partition(r.Key, partitions); r.Partition != want {
+						t.Errorf("%s=%s is in partition %d, want %d", r.Key, r.Value, r.Partition, want)
+					}
+				}
+				w.OK(a.Stop())
+			})
+			inWorld(t, shopTopics, declare, func(w *world) {
+				w.write(python, "side", customers)
+				w.write(java, "in", customers)
+				w.refused("add .Repartitioned() to the Topic of side")
+			})
+		})
+	}
+}
+
+func TestStrayRecordDoesNotReplaceAProvenPartitioner(t *testing.T) {
+	for _, c := range []struct{ usual, stray producer }{{python, java}, {java, python}} {
+		inWorld(t, shopTopics, collecting(in), func(w *world) {
+			w.write(c.usual, "in", customers)
+			a := w.start()
+			w.Wait(5 * time.Second)
+			ends, err := w.Admin.ListEndOffsets(w.T.Context(), "in")
+			w.OK(err)
+			_, err = w.Admin.DeleteRecords(w.T.Context(), ends.Offsets())
+			w.OK(err)
+			w.write(producer{"stray%d", c.stray.partition}, "in", 3)
+			w.Wait(time.Minute)
+			w.expect(a, "", "missing", "") // begins a sample
+			w.Wait(time.Second)
+			for i := range 10 {
+				w.expect(a, w.send(a, in, customer(i), "sent"), customer(i), customer(i)+"+sent")
+			}
+		})
+	}
 }
