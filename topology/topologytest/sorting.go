@@ -170,8 +170,8 @@ func (d *Driver) release() {
 }
 
 // runByTime lets the tasks take their records in the order of time. Without RandomSpeeds, a window
-// downstream of a repartition topic has no watermark. If one task took all its records at once,
-// those of the others would be late there.
+// downstream of a repartition topic may have no watermark. If one task took all its records at
+// once, those of the others would be late there.
 func (d *Driver) runByTime() {
 	d.t.Helper()
 	defer func(was bool) { d.group.ReadsUncommitted = was }(d.group.ReadsUncommitted)

@@ -31,12 +31,13 @@ const maxRecords = 1_000_000
 func (d *Driver) openAll(wipe bool) bool {
 	old := d.tasks
 	d.tasks, d.running = nil, nil
-	var tasks func(*graph.Sub) int32
+	newPlan := progress.NewInTurns
 	if d.speeds != nil {
-		tasks = func(s *graph.Sub) int32 { return s.Tasks(Application, d.count) }
+		newPlan = progress.New
 	}
+	plan := newPlan(d.graph, func(s *graph.Sub) int32 { return s.Tasks(Application, d.count) })
 	d.group.Graph, d.group.ReadsUncommitted = d.graph, d.opts.manual && d.speeds == nil
-	d.group.Surveyor.Plan, d.group.Surveyor.MaxAhead = progress.New(d.graph, tasks), d.opts.maxAhead
+	d.group.Surveyor.Plan, d.group.Surveyor.MaxAhead = plan, d.opts.maxAhead
 	d.openGlobals()
 	drops := d.drops
 	if !d.feedGlobals() {

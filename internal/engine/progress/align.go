@@ -66,7 +66,7 @@ func (p *Plan) align(g *graph.Graph) {
 	for _, s := range g.Subs {
 		for to := range p.after[s] {
 			// The slowest task may wait for rows, so their task must not wait for it.
-			p.wait[s.ID] = p.wait[s.ID] || p.tasks != nil && to != s && p.timed[to] && p.watermarked[to.ID] && !p.isAwaited(s)
+			p.wait[s.ID] = p.wait[s.ID] || p.races && to != s && p.timed[to] && p.watermarked[to.ID] && !p.isAwaited(s)
 		}
 	}
 }
@@ -101,11 +101,11 @@ func (p *Plan) findWatermark(s *graph.Sub, rereads *graph.Flow) bool {
 			if slices.ContainsFunc(l.output.Node.Upstream(), func(n *graph.Node) bool { return n.Regroups }) && counts(l) {
 				return true
 			}
-			if p.tasks != nil && counts(l) && !slices.Contains(from, l.from) {
+			if p.races && counts(l) && !slices.Contains(from, l.from) {
 				from, n = append(from, l.from), n+p.tasks(l.from)
 			}
 		}
-		return n > 1 || p.tasks != nil && slices.ContainsFunc(x.Inputs, func(in *graph.Input) bool { return in.AwaitsRows })
+		return n > 1 || p.races && slices.ContainsFunc(x.Inputs, func(in *graph.Input) bool { return in.AwaitsRows })
 	})
 }
 

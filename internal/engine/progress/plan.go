@@ -16,8 +16,9 @@ import (
 type Plan struct {
 	flow  *graph.Flow // also leads from a table to a join that waits for it; see also linkReaders
 	graph *graph.Graph
-	// tasks returns the number of tasks of a sub-topology. It is nil if tasks do not race.
+	// tasks returns the number of tasks of a sub-topology. It may be nil if they do not race.
 	tasks  func(*graph.Sub) int32
+	races  bool
 	orders map[*graph.Node]order
 	// repeats is set if a topic may get its records again, from the last commit of its writer on.
 	repeats bool
@@ -59,21 +60,29 @@ type Sink struct {
 	formula, former *Formula
 }
 
-// New returns the plan of a graph. tasks returns the number of tasks of a sub-topology. It
-// is nil for a driver that takes each record through the whole topology before the next.
+// New returns the plan of a graph. tasks returns the number of tasks of a sub-topology. If it
+// is nil, they do not race.
 func New(g *graph.Graph, tasks func(*graph.Sub) int32) *Plan { return NewFor(g, tasks, false) }
+
+// NewInTurns is New for a driver that takes each record through the whole topology before the next.
+func NewInTurns(g *graph.Graph, tasks func(*graph.Sub) int32) *Plan {
+	return (&Plan{tasks: tasks}).complete(g)
+}
 
 // Graph returns the graph of the plan, without the matches of its patterns.
 func (p *Plan) Graph() *graph.Graph { return p.graph }
 
 // NewFor is New for a guarantee. At-least-once, tasks write records again after a crash.
 func NewFor(g *graph.Graph, tasks func(*graph.Sub) int32, isAtLeastOnce bool) *Plan {
+	return (&Plan{tasks: tasks, races: tasks != nil, repeats: isAtLeastOnce}).complete(g)
+}
+
+// complete fills in what follows from the graph, and returns p.
+func (p *Plan) complete(g *graph.Graph) *Plan {
 	g = g.Resolve(nil) // the plan goes by nodes, which the matches of a pattern share
-	p := &Plan{flow: graph.NewFlow(graph.Parents|graph.Repartitions|graph.Links, g.Subs...), graph: g,
-		tasks:  tasks,
-		orders: make(map[*graph.Node]order), meets: make(map[*graph.Node]bool), sinks: make(map[*graph.Node]*Sink)}
-	f := p.flow
-	p.repeats, p.isOrdered = isAtLeastOnce, g.IsOrdered
+	f := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Links, g.Subs...)
+	p.flow, p.graph, p.isOrdered = f, g, g.IsOrdered
+	p.orders, p.meets, p.sinks = make(map[*graph.Node]order), make(map[*graph.Node]bool), make(map[*graph.Node]*Sink)
 	if p.isOrdered {
 		p.timerReach = g.ReachOfTimers()
 	}
@@ -100,7 +109,7 @@ func NewFor(g *graph.Graph, tasks func(*graph.Sub) int32, isAtLeastOnce bool) *P
 }
 
 // Races reports whether tasks run at their own speeds.
-func (p *Plan) Races() bool { return p.tasks != nil }
+func (p *Plan) Races() bool { return p.races }
 
 // IsOneLog reports whether tasks take their records as from one log: see graph.Graph.IsOrdered.
 func (p *Plan) IsOneLog() bool { return p.isOrdered }
@@ -243,7 +252,7 @@ func (p *Plan) out(n *graph.Node) (o order) {
 	}
 	if in := p.flow.Input[n]; in != nil {
 		o = p.merged(p.flow.Before[n])
-		if p.tasks != nil && (in.HasUpstream() || in.AwaitsRows) {
+		if p.races && (in.HasUpstream() || in.AwaitsRows) {
 			if in.Sorts != nil && !in.AwaitsRows {
 				// Timers and TTLs must go by all records of the task, as they would behind the user's topic.
 				o.hasRaced = p.writerTasks(n) > 1
@@ -257,6 +266,10 @@ func (p *Plan) out(n *graph.Node) (o order) {
 			o.isLost = o.isLost || p.isOrdered && slices.ContainsFunc(p.flow.Downstream(nil, n), (*graph.Node).Sorts)
 		} else if in.Load != graph.LoadsNothing {
 			o.delay = n // its rows overtake the records of other inputs
+		}
+		isUnsorted := p.isOrdered && !in.IsSorted && (in.TakesAnyOrder || in.Linked)
+		if !p.races && isUnsorted && p.isWrittenOutOfTurn(n, o) {
+			o.isLost = true
 		}
 		p.orders[n] = o
 		return o
@@ -279,6 +292,20 @@ func (p *Plan) out(n *graph.Node) (o order) {
 	}
 	p.orders[n] = o
 	return o
+}
+
+// isWrittenOutOfTurn reports whether, even without a race, one task may write later records to the
+// topic of a source before another writes earlier ones. That takes something upstream that waits,
+// such as timers or records to be sorted: each task releases its own all at once.
+func (p *Plan) isWrittenOutOfTurn(source *graph.Node, o order) bool {
+	hasWaits, hasWriters := o.delay != nil, false
+	for _, n := range graph.Walk(p.before, source) {
+		if in := p.flow.Input[n]; in != nil {
+			hasWaits = hasWaits || in.IsSorted
+			hasWriters = hasWriters || p.tasks != nil && p.writerTasks(n) > 1
+		}
+	}
+	return hasWaits && hasWriters
 }
 
 // isJoin reports whether a node looks for partners that expire.

@@ -94,6 +94,8 @@ type Hooks struct {
 	RepartitionName string
 	// Reroutes, unless it is 0, gives the topics that grow Repartitioned with so many partitions.
 	Reroutes int
+	// DeclaresPartitioners gives PartitionedAs to all topics whose state librdkafka has placed.
+	DeclaresPartitioners bool
 	// More, if set, declares operators that the oracle does not know.
 	More func(*topology.Builder)
 }

@@ -184,7 +184,8 @@ func TestCheckExactAcceptsTheDriver(t *testing.T) {
 // checkAtArrival sends each burst at its moment. It leaves wrong dates and their alert to the
 // simulator.
 func checkAtArrival(c *Case) error {
-	top, err := c.Build(Hooks{})
+	// Unlike an application, the driver takes a timer's key in an unexpected partition for a mistake.
+	top, err := c.Build(Hooks{DeclaresPartitioners: true})
 	if err != nil {
 		return err
 	}

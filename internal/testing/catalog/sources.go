@@ -78,7 +78,7 @@ func (s site) source() topology.Topic[string, int64] {
 	if s.grows() && s.hooks.Reroutes > 0 {
 		return t.Repartitioned(topology.Partitions(s.hooks.Reroutes))
 	}
-	if s.uses("PartitionedAs") {
+	if s.uses("PartitionedAs") || s.hooks.DeclaresPartitioners && s.isForeign && !s.has(viaTopic) {
 		return t.PartitionedAs(topology.Librdkafka)
 	}
 	if s.uses("PartitionedBy") {

@@ -3,11 +3,14 @@
 package sorting
 
 import (
+	"fmt"
+	"maps"
 	"testing"
 	"time"
 
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
+	"github.com/kolkstreams/kolk/window"
 )
 
 // Two shops write rates, and both keep to the delay. Unsorted, the quick shop's row would take the
@@ -85,5 +88,42 @@ func TestLateDeviceFiresNoFalseTimer(t *testing.T) {
 	}
 	if got := d.Output(out).Map(); len(got) != 1 || got["broken"] == "" {
 		t.Errorf("the alarms are %v, want one for the broken meter", got)
+	}
+}
+
+var counts = topology.JSONTopic[int64]("counts")
+
+// countByMinute counts all records in one task. The topic to it is not sorted.
+func countByMinute(s stream) {
+	s.GroupBy(func(string, amount) string { return "all" }).Windowed(window.Tumbling(time.Minute)).Count("n").Final().
+		Map(func(k window.Key[string], n int64) (string, int64) { return k.Start().UTC().Format("15:04"), n }).To(counts)
+}
+
+// After a jump in time, one task fires all its timers before another fires any.
+func TestWindowCountsTheTimersOfAllPartitions(t *testing.T) {
+	top := build(t, func(b *builder) { countByMinute(silences(b.Stream(in), time.Hour)) })
+	d := topologytest.New(t, top, topologytest.Partitions(4))
+	want := make(map[string]int64)
+	for i := range 12 {
+		d.Input(in).Send(fmt.Sprint("k", i), amount{At: d.At(time.Duration(i) * time.Minute)})
+		want[fmt.Sprintf("01:%02d", i)] = 1
+	}
+	d.Input(in).Send("next day", amount{At: d.At(24 * time.Hour)})
+	d.Advance(time.Minute) // for the tasks that the jump has not reached
+	d.Advance(time.Minute)
+	if got := d.Output(counts).Map(); !maps.Equal(got, want) {
+		t.Errorf("the counts are %v, want %v", got, want)
+	}
+}
+
+func TestRecordClosesAWindowBehindQuietPartitionsAtOnce(t *testing.T) {
+	top := build(t, func(b *builder) { countByMinute(located(b.Stream(in))) })
+	d := topologytest.New(t, top, topologytest.Partitions(4))
+	for i := range 12 {
+		d.Input(in).Send(fmt.Sprint("k", i), amount{At: d.At(time.Duration(i) * time.Second)})
+	}
+	d.Input(in).Send("later", amount{At: d.At(3 * time.Minute)})
+	if got := d.Output(counts).Map(); len(got) != 1 || got["00:00"] != 12 {
+		t.Errorf("the counts are %v, want 12 in the first minute", got)
 	}
 }
