@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -38,13 +39,12 @@ func (x *Starts) OfStores(ctx context.Context, s *graph.Sub, partition int32) ([
 	return all, nil
 }
 
-// findUndrained returns the sorting topics that a task no longer writes, and in which records wait.
-// No setting accepts their loss.
+// findUndrained returns the sorting topics in which records wait, and that a task no longer writes,
+// or only with some of its branches. No setting accepts their loss.
 func (r *comparison) findUndrained(s *graph.Sub, previous []meta.Committed) (out []*finding) {
-	for _, c := range previous {
+	for i, c := range previous {
 		name := c.Meta.Sorting.Topic
-		isWritten := slices.ContainsFunc(s.Outputs, func(o *graph.Output) bool { return o.Full("") == name })
-		if name == "" || isWritten || !c.Meta.Sorting.Waits {
+		if name == "" || !c.Meta.Sorting.Waits {
 			continue
 		}
 		f := &finding{kind: isUndrained, app: r.app, unread: r.app + name}
@@ -52,9 +52,37 @@ func (r *comparison) findUndrained(s *graph.Sub, previous []meta.Committed) (out
 			Cause: "records wait there to be sorted, and this build would not read them",
 			Step:  "stop the producers of the input, and run the previous build until `plan` accepts this one",
 			Page:  "docs/operations.md#sorting-topics"}
-		out = append(out, f)
+		if slices.ContainsFunc(s.Outputs, func(o *graph.Output) bool { return o.Full("") == name }) {
+			f.refusal = CheckTakeOver(s, s.Inputs[i], r.app, name)
+		}
+		if f.refusal != nil {
+			out = append(out, f)
+		}
 	}
 	return out
+}
+
+// CheckTakeOver is for a build that reads the former sorting topic of an input, in which records
+// wait. These reach only what is downstream of the topic, so it returns a refusal if the input has
+// any other operator. name is that of meta.Sorting.
+func CheckTakeOver(s *graph.Sub, in *graph.Input, app, name string) error {
+	var own []*graph.Node // the sink, and the filter that each Repartition has
+	for _, o := range s.Outputs {
+		if o.Full("") == name {
+			own = append(slices.Clone(o.Node.Parents), o.Node)
+		}
+	}
+	i := slices.IndexFunc(s.Nodes, func(n *graph.Node) bool {
+		return !slices.Contains(own, n) && slices.Contains(n.Upstream(), in.Node)
+	})
+	if i < 0 {
+		return nil
+	}
+	return &Refusal{Err: ErrIncompatible, Subject: "topic " + app + name,
+		Cause: fmt.Sprintf("records wait there to be sorted, and would skip %q, which is not downstream of it",
+			s.Nodes[i].Name),
+		Step: "put the Repartition that takes it over right after the source, and build all branches on its result",
+		Page: "docs/rescaling.md#a-stream"}
 }
 
 // onlyUndrained returns the findings of findUndrained if there are any, and else all. The stores

@@ -23,7 +23,7 @@ const (
 	isUnread                   // the topology no longer reads it, although it has new records
 	windowsChanged             // it has open windows with other bounds
 	isSeparated                // a new repartition topic would send keys away from its rows
-	isUndrained                // it is a sorting topic that the topology no longer has, and records wait in it
+	isUndrained                // it is a sorting topic whose waiting records would miss operators
 )
 
 // finding is a store or a repartition topic of a task that does not match the task's committed

@@ -5,6 +5,7 @@ package sortedcommands
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -68,6 +69,28 @@ func TestCatchUpIsRefusedIfItWouldPassRecordsInNewPartitions(t *testing.T) {
 		w.run(verbs.Negative, "savepoint catch-up --execute").Says("read the inputs through repartition topics")
 		dir := w.save()
 		w.reroutes = 4
+		w.run(0, "savepoint restore --replace --by-key silences --execute", dir)
+		w.start("app")
+		w.equalsBatch()
+	}, logRows)
+}
+
+func TestTakeOverIsRefusedIfWaitingRecordsWouldSkipABranch(t *testing.T) {
+	const cause = "records wait there to be sorted, and would skip"
+	inWorlds(t, func(w *world) {
+		w.start("app")
+		w.stop("app")
+		w.reroutes, w.countsFirst = 2, true
+		if err := w.Start(w.declare(), w.config("app")).Failed(); !strings.Contains(fmt.Sprint(err), cause) {
+			w.T.Errorf("the start ends with %v, want %q", err, cause)
+		}
+		w.reroutes = 0
+		w.start("app")
+		w.grow()
+		dir := w.save()
+		w.reroutes = 4
+		w.run(verbs.Negative, "savepoint restore --replace --by-key silences --execute", dir).Says(cause)
+		w.countsFirst = false
 		w.run(0, "savepoint restore --replace --by-key silences --execute", dir)
 		w.start("app")
 		w.equalsBatch()

@@ -90,6 +90,8 @@ type build struct {
 	isUnordered bool
 	// reroutes, unless it is 0, is the number of partitions through which the inputs are read.
 	reroutes int
+	// countsFirst puts the count before the repartition topic of reroutes.
+	countsFirst bool
 	// failsAt is the event time of an order that becomes a dead letter.
 	failsAt *atomic.Int64
 }
@@ -109,12 +111,16 @@ func (v build) declare() *topology.Builder {
 		source, rows = source.InLogOrder(), rows.InLogOrder()
 	}
 	all := b.Stream(source)
+	counted := all
 	if v.reroutes > 0 {
 		n := topology.Partitions(v.reroutes)
 		all, rows = all.Repartition("orders-sorted", n), rows.Repartitioned(n)
 	}
+	if !v.countsFirst {
+		counted = all
+	}
 	// A count waits for no order, so it is ahead of the other stores if they sort on the way.
-	all.GroupBy(func(string, event) string { return "all" }).Count("count", many).
+	counted.GroupBy(func(string, event) string { return "all" }).Count("count", many).
 		MapValues(func(n int64) event { return event{N: int(n)} }).To(topology.JSONTopic[event]("count"))
 	switch v.way {
 	case onTheWay:

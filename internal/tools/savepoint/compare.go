@@ -36,7 +36,9 @@ func (p *Plan) compare(context.Context) error {
 	_, outputs := p.Client.Graph.UserTopics()
 	for _, t := range p.Savepoint.Topics {
 		switch {
-		case used[t] || t.Records() == 0:
+		case t.Records() == 0:
+		case used[t]:
+			faults = append(faults, p.checkTakeOver(t))
 		case t.Role == Internal && p.Savepoint.isOfRemovedBranch(t, used, outputs):
 			p.Note("The %d unread records of %s are left out, since its branch was removed.", t.Records(), t.Name)
 		case t.Role == Internal:
@@ -51,6 +53,26 @@ func (p *Plan) compare(context.Context) error {
 		return Refuse("the savepoint of %s has no input of this topology; %s", s.Application, sameBuild)
 	}
 	return errors.Join(faults...)
+}
+
+// checkTakeOver refuses a sorting topic whose waiting records would miss operators of its input.
+func (p *Plan) checkTakeOver(t *Topic) error {
+	app := p.Savepoint.Application
+	for _, x := range p.Positions {
+		if t.Role != Internal || x.Input.Repartition {
+			continue
+		}
+		for partition := range x.Was {
+			name := x.Saved.Committed(partition).Meta.Sorting.Topic
+			if app+name != t.Name {
+				continue
+			}
+			if err := upgrade.CheckTakeOver(x.Sub, x.Input, app, name); err != nil {
+				return Refuse("%w", err)
+			}
+		}
+	}
+	return nil
 }
 
 var storeVersion = regexp.MustCompile(`-v[0-9]+$`)
