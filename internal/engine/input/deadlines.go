@@ -58,7 +58,7 @@ func (qs *Queues) latenessOf(q *queue, passed int64, isOvertaken bool) (l latene
 	at, place := min(q.time.At, s.Time), s.Time
 	switch {
 	case s.Flags&order.OtherClock != 0:
-		// The place of a tombstone is an estimate. After a snapshot it is far too early, and each
+		// The place of a tombstone is an estimate. Within an import it is long past, and each
 		// delete would count.
 		at, place, isOvertaken = q.time.At, max(q.time.At, place), false
 	case q.in.IsHeldUpstream() || s.Flags&order.SetBack != 0: // its time is old by design

@@ -27,7 +27,7 @@
 //	queues.go, sorted.go, commit.go   records and offsets; what a commit stores
 //	choose.go                         which head is first
 //	place.go, behind.go               the time and the place of a record
-//	tombstone.go                      those of a tombstone, which the other inputs decide
+//	tombstone.go                      those of a tombstone without ordering, by the other inputs
 //	wait.go, ends.go, permits.go      how long it waits for empty inputs, and for records in flight
 //	maxidle.go, arrivals.go           when that wait ends with ordering
 //	rows.go, ahead.go                 how long for the rows of a table, and for slower tasks
