@@ -205,7 +205,7 @@ func (s *run) observe(c *kolk.Config, in *process) {
 
 // supervise fails the history if an instance ends by itself, or with an error. Four errors are
 // documented: no broker answers at the start, a fault has outlasted the stop, an input has grown,
-// a new store may be a renamed one.
+// a new store may be a renamed one, or NewUnordered would leave records unsorted.
 func (s *run) supervise(in *process) {
 	began := time.Now()
 	<-in.Ended()
@@ -220,6 +220,8 @@ func (s *run) supervise(in *process) {
 		}
 	case s.growth.explains(err):
 		s.restartAfterGrowth(in, err, wasEnding)
+	case s.has(switchMove) && err != nil && strings.Contains(err.Error(), "records wait there to be sorted"):
+		s.switchBack(in, err, wasEnding)
 	case s.isAskedAfterPlan(in, err):
 		s.restartAsNew(in, err, wasEnding)
 	default:

@@ -89,6 +89,16 @@ func (s *run) switchOrder(r *rand.Rand) {
 	}
 }
 
+// switchBack takes the step of a build of NewUnordered that is refused while records wait to be
+// sorted: it runs the previous build.
+func (s *run) switchBack(in *process, err error, wasEnding bool) {
+	s.refused(deployMove, "only at a start, "+err.Error())
+	s.isUnordered.Store(false)
+	if !wasEnding {
+		s.start(in.application, in.dir)
+	}
+}
+
 // backlog returns the last burst that is written before the first start.
 func (s *run) backlog() int {
 	last := len(s.Case.Bursts) - 1
