@@ -99,8 +99,15 @@ func rankRows(b *batch) {
 }
 
 // timeLists gives the list of each window the latest time of its rows. Of equal rows that compete
-// for the last slots, any may be in it.
+// for the last slots, any may be in it. A row keeps its time if an update has an earlier one.
 func (b *batch) timeLists() {
+	kept := map[name]int64{} // by window
+	for _, updates := range byName(b.facts[b.parents[0].parents[0].index].seen) {
+		last := updates[len(updates)-1]
+		if window := (name{start: last.start, end: last.end}); latest(updates) > last.time {
+			kept[window] = max(kept[window], latest(updates))
+		}
+	}
 	for i, rows := range byName(b.rowsOf(0)) {
 		timeIfFirst := func(rows []rec) int64 {
 			slices.SortStableFunc(rows, func(x, y rec) int { return byBytes(y, x) })
@@ -110,7 +117,8 @@ func (b *batch) timeLists() {
 		slices.Reverse(newestFirst)
 		w := &b.rows[i]
 		w.isTimeless, w.options[0].time = false, timeIfFirst(byTime(rows))
-		if most := timeIfFirst(newestFirst); most > w.options[0].time {
+		most := max(timeIfFirst(newestFirst), kept[name{start: rows[0].start, end: rows[0].end}])
+		if most > w.options[0].time {
 			w.most = &rec{name: rows[0].name, value: w.options[0].value, time: most}
 		}
 	}
