@@ -131,7 +131,7 @@ func (j *judge) compareRows(n *node, ref *reference) error {
 		x := n.decoded(r.Record)
 		if r.burst >= 0 {
 			allowed[x.name], last[x.name] = nil, rec{name: x.name, isDelete: true}
-		} else if n.takesAnyOrder() {
+		} else if j.partitions > 1 && n.takesAnyOrder() {
 			isUnfinished[rowOf(x.name)] = true
 		}
 		allowed[x.name] = append(allowed[x.name], x)
@@ -151,7 +151,8 @@ func (j *judge) compareRows(n *node, ref *reference) error {
 		isAbsentInBoth := isAbsent(got) && len(allowed[name]) == 0
 		isAllowed := isAbsentInBoth || slices.ContainsFunc(allowed[name], isSame)
 		mayBeLater := wasSent[name] && j.mayComeFromLaterEnd(n, ref, got)
-		if !isAllowed && !mayBeLater && !isUnfinished[rowOf(name)] {
+		mayBePartial := isUnfinished[rowOf(name)] && (wasSent[name] || n.windows.shape == session)
+		if !isAllowed && !mayBeLater && !mayBePartial {
 			return fmt.Errorf("%w: the row is %v, and one log gives %v", ErrMissing, got, allowed[name])
 		}
 	}
