@@ -21,7 +21,7 @@ const startTrip = 40 * time.Millisecond
 
 type startCost struct {
 	ready, committed float64 // round trips since the call of Run; committed is for a transaction
-	fetches          int     // from changelogs
+	fetches          int     // from changelogs, and for the sample of the input's keys
 }
 
 // startTrace lists the requests of a start by the round trip in which they were sent.
@@ -105,10 +105,11 @@ func TestRoundTripsOfAStart(t *testing.T) {
 	first, restart := startTwice(t, 2, tasks)
 	// The order in which goroutines run decides which of them share a request.
 	const tolerance = 1.1
-	first.expectWithin(t, "first start", tolerance, startCost{ready: 59, committed: 68})
-	restart.expectWithin(t, "restart", tolerance, startCost{ready: 53, committed: 65})
-	if restart.fetches != tasks {
-		t.Errorf("a restart sent %d fetches for %d changelog partitions", restart.fetches, tasks)
+	first.expectWithin(t, "first start", tolerance, startCost{ready: 71, committed: 81})
+	restart.expectWithin(t, "restart", tolerance, startCost{ready: 62, committed: 74})
+	// The sample has the first unread records of each partition, and the last ones.
+	if restart.fetches != tasks+2*tasks {
+		t.Errorf("a restart sent %d fetches for %d partitions of the changelog and of the input", restart.fetches, tasks)
 	}
 }
 

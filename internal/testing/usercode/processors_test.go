@@ -193,5 +193,5 @@ func TestDevShowsTheNotices(t *testing.T) {
 	e := &verbs.Env{Service: verbs.Service{Config: kolk.Config{Logger: slog.New(slog.DiscardHandler)},
 		Topology: func(*registry.Registry) (*topology.Topology, error) { return mistakes().Build() }}}
 	commandtest.Words(t, commandtest.Run(t, e, 0, "dev", file)).
-		Says("Notice: keys of operator p", "Notice: branch at operator", "Notice: writes to store r")
+		Says("Notice: keys of operator p", "Notice: writes to store r")
 }

@@ -116,7 +116,8 @@ var kindCases = []kindCase{
 		counts(shuffled(b)).Throttle("slow", time.Second).To(out)
 	}, row: probe{of: "topic out"}, beside: probe{key: "a"}},
 	{kind: updatesByOrder, declare: func(b *topology.Builder) {
-		latest(shuffled(b)).Stream().GroupByKey().Count("r", few)
+		latest(shuffled(b)).Changes(func(key string, _ topology.Change[string]) string { return key }).
+			GroupByKey().Count("r", few)
 	}, beside: probe{of: "store latest"}},
 	{kind: rowByOrder, declare: joined, fact: func(s *scene) {
 		s.Env.MaxIdle = -1
