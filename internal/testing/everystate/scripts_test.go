@@ -5,6 +5,7 @@ package everystate_test
 import (
 	"encoding/json/jsontext"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -193,11 +194,44 @@ func TestCommandsWriteAsThoseOfTheLastRelease(t *testing.T) {
 					}
 					got[role] = before + after
 				}
+				if name == "reset" { // it retires the kept records too, which the release does not list
+					before := len(got)
+					maps.DeleteFunc(got, func(key, value string) bool { return resetOfKept.MatchString(key) && value == "{}" })
+					if n := before - len(got); n != 1 {
+						w.T.Errorf("%d entries retire the kept records, want 1", n)
+					}
+				}
+				if name == "letters" {
+					w.takeOut(got, copyHeader)
+					w.takeOut(got, readingOfCopy)
+				}
 				if diff := cmp.Diff(want, got); diff != "" {
 					w.T.Errorf("Kafka (-release +now):\n%s", diff)
 				}
 			})
 		})
+	}
+}
+
+var resetOfKept = regexp.MustCompile(`^reset-replayed-topic "reset reset-dropped-topic\.[0-9a-f]{32}\.0 [1-9]\d*"$`)
+
+// These match what a replay adds, so that its record counts once. The release ignores both.
+var (
+	copyHeader    = regexp.MustCompile(` ?\{"kolk\.replay\.of" "letters\.payments [0-9a-f]{32} 0 \d+ [1-9]\d*"\}`)
+	readingOfCopy = regexp.MustCompile(`,?"reading":[1-9]\d*`)
+)
+
+// takeOut removes an addition, which exactly one of the stored values must have.
+func (w *releaseWorld) takeOut(stored map[string]string, addition *regexp.Regexp) {
+	found := 0
+	for key, value := range stored {
+		if addition.MatchString(value) {
+			stored[key] = addition.ReplaceAllString(value, "")
+			found++
+		}
+	}
+	if found != 1 {
+		w.T.Errorf("%d values match %s, want 1", found, addition)
 	}
 }
 
@@ -233,6 +267,9 @@ var (
 func (w *releaseWorld) storedByScript(from *everystate.Recording) map[string]string {
 	out := make(map[string]string)
 	for name, topic := range from.Topics {
+		if strings.HasSuffix(name, "-dropped-topic") { // the release neither writes nor reads it
+			continue
+		}
 		p := topic.Partitions[0]
 		out[name+" metadata"] = w.withoutWallClock(exactlyonce.SplitMetadata(p.Metadata))
 		for i, r := range p.Records {

@@ -86,6 +86,7 @@ func (w *releaseWorld) writeAgain() {
 		}
 		*version = 3
 	}
+	w.wantReadings(got)
 	if diff := cmp.Diff(w.storedInKafka(&w.recorded), w.storedInKafka(got)); diff != "" {
 		w.T.Errorf("Kafka (-release +now):\n%s", diff)
 	}
@@ -94,6 +95,23 @@ func (w *releaseWorld) writeAgain() {
 	}
 	if diff := cmp.Diff(w.storedOnDisk(w.stateDir), w.storedOnDisk(c.StateDir)); diff != "" {
 		w.T.Errorf("the state directory (-release +now):\n%s", diff)
+	}
+}
+
+// wantReadings checks the entries that the release lacks: each offset of a user's topic names the
+// present pass, which has begun at the first record.
+func (w *releaseWorld) wantReadings(from *everystate.Recording) {
+	for name, topic := range from.Topics {
+		for i, p := range topic.Partitions {
+			if !strings.HasPrefix(name, w.driver.App+".") || p.Metadata == "" {
+				continue
+			}
+			m, err := meta.DecodeMeta(exactlyonce.SplitMetadata(p.Metadata))
+			w.OK(err)
+			if x := m.Source.Readings; x.Of(0) == 0 || x.Saved != (meta.Reading{}) {
+				w.T.Errorf("%s/%d has the readings %+v", name, i, x)
+			}
+		}
 	}
 }
 
@@ -196,6 +214,7 @@ func (w *releaseWorld) withoutWallClock(stored string) string {
 	if again := meta.WithPositions(m.Encode(), m.Positions); again != stored && !differInTagOfMarks(stored, again) {
 		w.T.Errorf("metadata %s is written again as %s", stored, m.Encode())
 	}
+	m.Source.Readings = meta.Readings{} // the release drops these entries; see wantReadings
 	for i := range m.Positions {
 		m.Positions[i].Next = 0 // an offset, which the markers of commits move
 	}
