@@ -63,7 +63,7 @@ func TestReadOnlyClientSeesAnApplicationAndChangesNothing(t *testing.T) {
 		same("4 true", len(offsets), offsets[0].Meta.Part(meta.NameHash("counts")) != nil)
 		inv, err := c.Inventory(ctx)
 		w.OK(err)
-		same("2 "+log+" [] [app]", len(inv.Topics), inv.Topics[0].Name, inv.Unsure, inv.Groups)
+		same("3 "+log+" app-dropped-topic [] [app]", len(inv.Topics), inv.Topics[0].Name, inv.Topics[2].Name, inv.Unsure, inv.Groups)
 		w.OK(r.Stop())
 
 		_, err = w.Admin.UpdatePartitions(ctx, 4, "words")

@@ -417,6 +417,7 @@ func TestApplicationStartsWithoutTheTopicOfJSONTypes(t *testing.T) {
 	const create, configs = kmsg.ACLOperationCreate, kmsg.ACLOperationDescribeConfigs
 	others := slices.Concat(allow(topic, "words", read, write, configs), allow(topic, "texts", read, write, configs),
 		allow(topic, "app-all-changelog", create, read, write, configs), allow(kmsg.ACLResourceTypeGroup, "app", read),
+		allow(topic, "app-dropped-topic", create, read, write, configs),
 		allow(kmsg.ACLResourceTypeTransactionalId, "app-*", write))
 	for name, c := range map[string]struct {
 		acls       []kfake.ACL

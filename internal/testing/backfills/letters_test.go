@@ -185,8 +185,8 @@ func TestLetterThatABackfillHasCountedIsHeldBack(t *testing.T) {
 	withLetter(t, "no note, as after 0.5.0", letterShop{}, func(s *letterShop) {
 		s.exits(0, execute+"s")
 		s.replaceNotes(nil)
-		s.exits(0, "dlq list", `may count twice in "s"`, "1 waiting") // only a warning, as 0.5.0 sends it
-		s.exits(0, "dlq dismiss --state waiting --execute")
+		s.replays("", 0, 202, `may count twice in "s"`, "1 risky")
+		s.exits(0, "dlq dismiss --state risky --execute")
 
 		s.now = time.Now()
 		s.deploy(true)

@@ -201,7 +201,11 @@ func (w *world) wantReplayed(r *instance, reason string) {
 
 // watchFetches counts all fetches as those of the latest instance. The others are at the ends.
 func (w *world) watchFetches() {
-	logs, err := w.Admin.ListTopics(w.T.Context(), "in", "app-counts-changelog")
+	watched := []string{"app-counts-changelog"}
+	if w.partitions == 1 { // of more partitions, an instance reads the first keys to learn the partitioner
+		watched = append(watched, "in")
+	}
+	logs, err := w.Admin.ListTopics(w.T.Context(), watched...)
 	w.OK(err)
 	w.Fake.ControlKey(int16(kmsg.Fetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		oldest := &w.latest.Load().oldest

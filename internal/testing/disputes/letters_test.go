@@ -73,7 +73,8 @@ func TestReplayOfARecordThatStillIsDroppedExcusesAllKeys(t *testing.T) {
 		w.send(usage, "tea", 100, -time.Minute)
 		w.run(declare(100))
 		w.send(prices, "tea", 2, 0)
-		w.beside(declare(0), "dlq replay --execute")
+		w.beside(declare(0), "dlq replay --execute", "has changed since", "Letters sent: 0.")
+		w.beside(declare(0), "dlq replay --state risky --execute", "Letters sent: 1.")
 		w.command(verbs.CannotTell, declare(0), "explain totals all", "has 200", "may have been replayed")
 	})
 }
