@@ -93,6 +93,9 @@ func TestDemoOnCluster(t *testing.T) {
 			t.Errorf("keep %v: groups %v are there", keep, left)
 		}
 		for _, topic := range topics.Names() {
+			if strings.HasSuffix(topic, "-dropped-topic") { // its timestamps are those of the drops
+				continue
+			}
 			configs, err := adm.DescribeTopicConfigs(t.Context(), topic)
 			if err != nil {
 				t.Fatal(err)

@@ -296,7 +296,7 @@ func TestClose(t *testing.T) {
 func TestOpenThatFails(t *testing.T) {
 	open := func(build func(*engine.Context) error) error {
 		_, err := engine.Open(&graph.Sub{Inputs: []*graph.Input{{Topic: graph.Topic{Name: "orders"}, Node: &graph.Node{}}},
-			Build: build}, 0, engine.Env{Wall: func() int64 { return 0 }})
+			Build: build}, 0, engine.Env{})
 		return err
 	}
 	if err := open(func(*engine.Context) error { return errBad }); !errors.Is(err, errBad) {

@@ -27,7 +27,7 @@ func TestTaskLeavesNoReaderOfAGlobalTable(t *testing.T) {
 	var failure error
 	sub := &graph.Sub{Nodes: []*graph.Node{{Globals: []string{"palette"}}},
 		Build: func(*Context) error { return failure }}
-	env := Env{Globals: map[string]*global.Table{"palette": table}, Wall: func() int64 { return 0 }}
+	env := Env{Globals: map[string]*global.Table{"palette": table}}
 	task, err := Open(sub, 0, env)
 	if err != nil {
 		t.Fatal(err)

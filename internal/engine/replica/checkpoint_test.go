@@ -57,7 +57,7 @@ func TestCheckpointKeepsItsRowsIfItCannotClear(t *testing.T) {
 	if err := r.Open(quiet{}, nil); err != nil {
 		t.Fatal(err)
 	}
-	task0, err := r.Start(engine.Env{Context: t.Context(), Partitions: quiet{}.Count, Wall: func() int64 { return 0 }})
+	task0, err := r.Start(engine.Env{Context: t.Context(), Partitions: quiet{}.Count})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -65,7 +65,7 @@ func (d *direct) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestMissedTombstoneHasANoticeAndARemedy(t *testing.T) {
 	for name, declare := range map[string]func(*topology.Builder) table{
 		"unordered ToTable": plain,
-		"repartitioned": ordered(func(b *topology.Builder) table { return b.Table("rows", in.Repartitioned(), many).Store() }),
+		"repartitioned":     ordered(func(b *topology.Builder) table { return b.Table("rows", in.Repartitioned(), many).Store() }),
 	} {
 		t.Run(name, func(t *testing.T) {
 			withRows(t, declare, func(w *world, r *apptest.Instance) {
