@@ -50,6 +50,7 @@ var (
 	opBranch        = &op{"KSTREAM-BRANCH-", eachEvent}
 	opMerge         = &op{"KSTREAM-MERGE-", traits{Sends: graph.Events, OnlyForwards: true}}
 	opMap           = &op{"KSTREAM-MAP-", newKeys}
+	opFilterRecord  = &op{opFilter.prefix, traits{Sends: graph.Events, IsRowByRow: true, Filters: true, ReadsTime: true}}
 	opMapRecord     = &op{opMap.prefix, traits{Sends: graph.Events, Keys: graph.OtherKeys, SetsTime: true}}
 	opMapFixedKey   = &op{opMapValues.prefix, traits{Sends: graph.Events, IsRowByRow: true, SetsTime: true}}
 	opSelectKey     = &op{"KSTREAM-KEY-SELECT-", newKeys}

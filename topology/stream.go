@@ -109,7 +109,7 @@ func (s Stream[K, V]) FilterValues(keep func(V) bool, opts ...NodeOption) Stream
 //
 //go:noinline
 func (s Stream[K, V]) FilterRecord(keep func(processor.Record[K, V]) bool, opts ...NodeOption) Stream[K, V] {
-	return keeping(s, opFilter, opts, keep != nil,
+	return keeping(s, opFilterRecord, opts, keep != nil,
 		func(r *engine.Rec, k K, v V) bool { return keep(operator.RecordOf(r, k, v)) })
 }
 

@@ -41,7 +41,7 @@ func (n *node) passes() passage {
 	switch n.op {
 	case opPeek, opMapValues, opMapFixedKey, opMerge, opRelay, opKeyFilter:
 		return allRecords
-	case opFilter, opBranch, opFlatMapValues:
+	case opFilter, opFilterRecord, opBranch, opFlatMapValues:
 		return someRecords
 	}
 	switch {

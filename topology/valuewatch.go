@@ -8,7 +8,7 @@ import (
 )
 
 // valueReaders are the operators that show a value to a function, and pass it on as unchanged.
-var valueReaders = []*op{opFilter, opPeek, opSelectKey, opBranch, opDeduplicate}
+var valueReaders = []*op{opFilter, opFilterRecord, opPeek, opSelectKey, opBranch, opDeduplicate}
 
 // fanOut returns the engine.Receive that calls the children of p. In topologytest and dev, it also
 // reports values that are changed in place.

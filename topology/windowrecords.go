@@ -73,7 +73,7 @@ func (s WindowStream[K, V]) FilterValues(keep func(V) bool, opts ...NodeOption) 
 func (s WindowStream[K, V]) FilterRecord(
 	keep func(processor.Record[window.Key[K], V]) bool, opts ...NodeOption,
 ) WindowStream[K, V] {
-	return keepingWindows(s, opFilter, opts, keep != nil,
+	return keepingWindows(s, opFilterRecord, opts, keep != nil,
 		func(r *engine.Rec, k window.Key[K], v V) bool { return keep(operator.RecordOf(r, k, v)) })
 }
 

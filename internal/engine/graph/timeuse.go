@@ -22,7 +22,8 @@ func (s *Sub) usesTime() bool {
 	expires := func(d *state.Decl) bool { return d.Life() > 0 || d.Layout.Form == state.ByVersion }
 	goesByTime := func(n *Node) bool {
 		joinsTable := n.LooksUpRows && len(n.Globals) == 0
-		return joinsTable || n.IsProcessor || n.Windows != nil || n.Holds == UntilEventTime
+		showsTime := n.IsProcessor || n.SetsTime || n.ReadsTime
+		return joinsTable || showsTime || n.Windows != nil || n.Holds == UntilEventTime
 	}
 	return slices.ContainsFunc(s.Stores, expires) || slices.ContainsFunc(s.Nodes, goesByTime)
 }

@@ -29,6 +29,8 @@ type Traits struct {
 	DropsDeletes bool
 	// SetsTime is set if the user's function may give a record any event time.
 	SetsTime bool
+	// ReadsTime is set if the user's function sees the event time, and cannot set it.
+	ReadsTime bool
 	// Filters is set if the node passes on only the events that the user's function chooses.
 	Filters bool
 	// Splits is set if each record goes to at most one of the node's children.

@@ -9,7 +9,9 @@ package order
 //	June 1, 9:05  none          May 1, 12:05
 //
 // If no such record says how long that is, the record gets its timestamp, unless the next one with
-// a time shows an import. It then gets the time of that one.
+// a time shows an import. It then gets the time of that one. So it does after a pause of its
+// partition, if the next one is earlier than the estimate: the producer may have been down, and the
+// estimate would close the windows of its backlog.
 
 // Estimate returns the time for a record whose own is of no use, or -1 if the log has none. It is
 // not before the time of the partition. behind is the result of LookAhead for r with a negative At.
@@ -18,10 +20,18 @@ func (s *Source) Estimate(r Times, behind Behind, rules Rules) int64 {
 	switch {
 	case s.knowsDelay(r, rules):
 		at -= max(s.Skew, 0) // one early timestamp would else put all estimates into the future
+		if behind.hasWitness && behind.witness < at-Tolerance {
+			at = behind.witness
+		}
 	case behind.hasWitness && behind.witness < at-ClockSkew:
 		at = behind.witness
 	}
 	return max(at, s.Time, -1)
+}
+
+// needsWitness reports whether the records behind one without a time may change its estimate.
+func (s *Source) needsWitness(r Times, rules Rules) bool {
+	return !s.knowsDelay(r, rules) || r.Timestamp-s.written() > Tolerance
 }
 
 // knowsDelay reports whether Skew says how long a record has taken to reach Kafka. An export of a

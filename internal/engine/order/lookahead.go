@@ -81,7 +81,7 @@ type Lookahead struct {
 // LookAhead returns the Lookahead for the next record. Nearly always, it is not open.
 func (s *Source) LookAhead(r Times, rules Rules) Lookahead {
 	if r.At < 0 { // see Estimate
-		return Lookahead{Behind: Behind{isOpen: !s.knowsDelay(r, rules)}, of: r}
+		return Lookahead{Behind: Behind{isOpen: s.needsWitness(r, rules)}, of: r}
 	}
 	mayDrop := rules.isFarAhead(r) && !s.meansNothing(r) && !s.isStampedEarly(r, rules)
 	mayHideRows := r.HasOtherClock && s.needsNextRow(r, rules)

@@ -126,6 +126,24 @@ func TestMissingTimeClosesNoWindowOfAnImport(t *testing.T) {
 	})
 }
 
+// The producer is down for an hour, and then sends what it has collected.
+func TestMissingTimeClosesNoWindowOfABacklog(t *testing.T) {
+	inBothRuns(t, byMinute, func(w *world) {
+		w.until(5 * second)
+		w.produce(record(in, event{ID: "ann", At: time.Now()}))
+		w.Wait(hour)
+		backlog := []*kgo.Record{record(in, event{ID: "ann"})}
+		for _, at := range []time.Duration{10*minute + second, 10*minute + 20*second, 20 * minute} {
+			backlog = append(backlog, record(in, event{ID: "ann", At: w.at(at)}))
+		}
+		w.produce(backlog...)
+	}, func(w *world) {
+		if want := "ann=" + w.at(10*minute).Format(clock) + " 3"; !slices.Contains(w.lines(), want) {
+			w.T.Errorf("the results are %q, want %s among them", w.lines(), want)
+		}
+	})
+}
+
 func TestTableThatIsItsOwnChangelogRestoresRowsWithBadTimes(t *testing.T) {
 	var prices store.KeyValueHandle[string, event]
 	log := timed("prices")
@@ -149,6 +167,8 @@ func TestTableThatIsItsOwnChangelogRestoresRowsWithBadTimes(t *testing.T) {
 func TestWhatBecomesOfBadTimes(t *testing.T) {
 	skips := topology.OnDrop(topology.Skip, processor.Ahead, processor.NoTime)
 	ttl := store.TTL(hour)
+	type whole = processor.Record[string, event]
+	same, all := func(r whole) whole { return r }, func(whole) bool { return true }
 	for name, c := range map[string]struct {
 		declare       job
 		noTime, ahead int // dropped records
@@ -160,6 +180,8 @@ func TestWhatBecomesOfBadTimes(t *testing.T) {
 		"window":       {strict(countsIn(window.Tumbling(minute))), 0, 1},
 		"join":         {strict(pricedOrders), 0, 1},
 		"TTL":          {strict(func(b *topology.Builder) { b.Stream(in).GroupBy(byRef).Count("n", ttl) }), 0, 1},
+		"MapRecord":    {strict(func(b *topology.Builder) { numbers(b.Stream(in).MapRecord(same)) }), 0, 1},
+		"FilterRecord": {strict(func(b *topology.Builder) { numbers(b.Stream(in).FilterRecord(all)) }), 0, 1},
 		"sorted":       {strict(func(b *topology.Builder) { b.Stream(in).ToTable("last", few) }), 0, 1},
 	} {
 		d := topologytest.New(t, build(t, c.declare), topologytest.MaxAhead(minute), topologytest.Partitions(1))
