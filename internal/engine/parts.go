@@ -49,6 +49,7 @@ func (t *Task) openParts() error {
 	t.readers.Open(readers.Config{Sub: t.Sub, Partition: t.Partition, Topics: t.inputs, Queues: t.queues,
 		Current: &t.current, Carried: &t.carried, Drops: &t.drops, Stores: &t.stores, Clocks: &t.clocks, App: e.App,
 		Log: e.Log, Plan: e.Plan, SkipRecords: e.SkipRecords, MaxIdle: e.MaxIdle, MaxAhead: e.MaxAhead, Leeway: e.Leeway,
-		Wall: e.Wall, CheckWall: e.CheckWall, Partitions: e.Partitions, CheckGrowth: e.CheckGrowth, IsReplay: e.IsReplay})
+		Wall: e.Wall, CheckWall: e.CheckWall, Partitions: e.Partitions, CheckGrowth: e.CheckGrowth, IsReplay: e.IsReplay,
+		Replays: e.Replays})
 	return nil
 }

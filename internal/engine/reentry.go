@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/input"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -18,9 +19,9 @@ func (e *Env) newReading() int64 {
 	if e.IsReplay {
 		return 0
 	}
-	h := fnv.New64a()
-	fmt.Fprint(h, e.App, " ", e.Wall())
-	return int64(h.Sum64()>>1 | 1)
+	now, h := e.Wall(), fnv.New64a()
+	fmt.Fprint(h, e.App, " ", now)
+	return meta.ReadingID(now, h.Sum64())
 }
 
 // MayReenter reports whether a record of the task can have a Reentry.

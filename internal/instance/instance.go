@@ -153,8 +153,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 		return nil, err
 	}
 	in.agent.Go(func() { env.Pauses.Run(env.Context) })
-	steps.begin(step{doing: "reading the control topic"})
-	if _, err := env.AwaitRole(env.Context); err != nil { // a member that opens no task would take tasks away
+	if err := in.readRoleAndReplays(steps); err != nil {
 		return nil, err
 	}
 	steps.begin(withGroup("looking for other writers of the outputs"))

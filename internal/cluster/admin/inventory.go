@@ -43,7 +43,7 @@ var fixedTopics = map[string]string{
 }
 
 // ReplayedTopic returns the topic that says which dead letters were replayed.
-func ReplayedTopic(app string) string { return app + "-replayed-topic" }
+func ReplayedTopic(app string) string { return app + cluster.LedgerSuffix }
 
 var (
 	repartitionName = regexp.MustCompile(`-(repartition|subscription-(registration|response)-topic)$`)

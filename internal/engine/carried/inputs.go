@@ -56,7 +56,7 @@ func (f *Facts) beginReading(input int) {
 	in, decl := &f.inputs[input], f.sub.Inputs[input]
 	present := &in.source.Readings.Present
 	if f.reading != 0 && !decl.IsInternal() && decl.Pattern == nil && !present.ID.IsSet {
-		*present = meta.Reading{ID: meta.Some(f.reading), From: meta.Some(min(present.From.Or(in.from), in.from))}
+		present.ID, present.From = meta.Some(f.reading), meta.Some(min(present.From.Or(in.from), in.from))
 	}
 }
 

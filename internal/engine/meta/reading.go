@@ -3,15 +3,26 @@ package meta
 // Reading is one pass over a partition of a user's topic, by one application. It begins with a
 // first start, a reset or a restore, and lasts through all restarts and deploys.
 type Reading struct {
-	ID   Number // never 0
+	ID   Number // see ReadingID
 	From Number // its first offset; a restore may set it before the pass has an id
+	// Waited is the number of its first records that it has got from a restored sorting topic.
+	Waited Number
+}
+
+const hashBits = 20
+
+// ReadingID returns the id of a pass that begins at a time, in ms. It is never 0.
+func ReadingID(began int64, hash uint64) int64 {
+	return max(began, 0)<<hashBits | int64(hash>>(64-hashBits)) | 1
 }
 
 func (r Reading) has(offset int64) bool { return r.ID.IsSet && r.From.IsSet && r.From.Value <= offset }
 
+// fetches reports whether the pass reads an offset from the user's topic itself.
+func (r Reading) fetches(offset int64) bool { return r.has(offset - r.Waited.Or(0)) }
+
 // Readings say by which pass a record has come into the state. A replay of a dead letter names the
-// pass in which the record has failed. Any other pass has had a try of its own at the record, and
-// must not take the copy too.
+// pass in which the record has failed. Any other pass must take only one of original and copy.
 type Readings struct {
 	Present Reading
 	Saved   Reading // that of the savepoint from which the state was restored
@@ -41,6 +52,17 @@ func (x Readings) Repeats(offset, failedIn int64) bool {
 	return own != 0 && own != failedIn
 }
 
+// PrefersCopy reports whether the pass that fetches an offset leaves that record out, and takes its
+// copy. The record has failed in a pass, and was replayed at a time in ms. A pass that has begun
+// before that may have taken the original already.
+func (x Readings) PrefersCopy(offset, failedIn, replayedAt int64) bool {
+	r := x.Present
+	if !r.fetches(offset) {
+		r = x.Saved
+	}
+	return r.fetches(offset) && r.ID.Value != failedIn && replayedAt <= r.ID.Value>>hashBits
+}
+
 // restored returns them for an application that has yet to begin its own pass.
 func (x Readings) restored(to *Restore) Readings {
 	if !to.KeepsOffsets || to.IsNew {
@@ -51,7 +73,7 @@ func (x Readings) restored(to *Restore) Readings {
 		out.Saved = x.Present
 	}
 	if to.Waiting > 0 {
-		out.Present.From = Some(to.Next - to.Waiting)
+		out.Present.From, out.Present.Waited = Some(to.Next-to.Waiting), Some(to.Waiting)
 	}
 	return out
 }

@@ -57,7 +57,7 @@ func (t *Set) decode(i int, r *input.Record) (at int64, ok bool) {
 	s := &t.sources[i]
 	t.env.Drops.NoteTimestamp(i, r.Time)
 	t.beginDecoding(i, r)
-	if len(r.Headers) > 0 && t.hasReadOriginal(i, r) {
+	if t.isDuplicate(i, r) {
 		t.env.Drops.Of(t.env.Sub.Inputs[i].Node, "duplicate").Drop(t.env.Current.Rec())
 		return 0, false
 	}
@@ -75,7 +75,7 @@ func (t *Set) decode(i int, r *input.Record) (at int64, ok bool) {
 // in its turn. An outage ends the call of Process.
 func (t *Set) peekTime(i int, r *input.Record) int64 {
 	t.beginDecoding(i, r)
-	if len(r.Headers) > 0 && t.hasReadOriginal(i, r) {
+	if t.isDuplicate(i, r) {
 		return -1
 	}
 	at, err := t.sources[i].reader.Peek(r)

@@ -52,6 +52,7 @@ type Config struct {
 	Log                       *slog.Logger
 	Plan                      *progress.Plan
 	SkipRecords               []string
+	Replays                   current.Replays
 	IsReplay                  bool
 	MaxIdle, MaxAhead, Leeway int64
 	Wall                      func() int64
@@ -76,13 +77,15 @@ type Set struct {
 type source struct {
 	reader    Reader
 	guard     keycheck.Guard
-	feedsTime bool // see progress.Plan.FeedsEventTime
+	replays   map[int64]current.Replay // by the offset of the original
+	feedsTime bool                     // see progress.Plan.FeedsEventTime
 }
 
 // Open prepares the inputs, which have no readers yet.
 func (t *Set) Open(c Config) {
 	*t = Set{env: c, sources: make([]source, len(c.Sub.Inputs))}
 	for i, in := range c.Sub.Inputs {
+		t.sources[i].replays = c.Replays.In(c.Topics[i], c.Partition)
 		var check *keycheck.PartitionCheck
 		if in.ChecksPartitions {
 			check = &keycheck.PartitionCheck{Topic: c.Topics[i], HasPartitioner: in.HasPartitioner, HasRows: in.HasRows}

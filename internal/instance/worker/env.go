@@ -87,6 +87,8 @@ type Env struct {
 	Globals   Globals
 	// Past is what the start of the instance has found.
 	Past upgrade.Result
+	// Replays are those of engine.Env. The start reads them.
+	Replays current.Replays
 	// ConfluentKeys is that of engine.Env. The start sets it when it has bound the serdes.
 	ConfluentKeys meta.Number
 

@@ -472,6 +472,7 @@ func (env *Env) Engine(ctx context.Context, sub *graph.Sub, former meta.Meta) en
 		IgnoresDelays: env.IgnoresDelays,
 		IsCompacted:   env.Cluster.Topics.NeedsKeys,
 		ConfluentKeys: env.ConfluentKeys,
+		Replays:       env.Replays,
 		Advise:        env.Advise,
 		AheadRecords:  env.Surveyor.aheadOf(sub, env.CommitEvery),
 		Dropped:       env.Dropped, Missed: env.Missed, DeadLettered: env.DeadLettered, KeepsDrops: true,

@@ -12,8 +12,10 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/processor"
 )
 
@@ -42,11 +44,22 @@ func isKeptTopic(c *admin.Client, in changelog.Range) bool {
 	return in.Topic == graph.DroppedTopic(c.Application)
 }
 
+// KeptTail is how many offsets List reads of each partition of kept records, unless the options ask
+// for these records.
+const KeptTail = 1000
+
+// unread says which kept records List has not read.
+type unread uint8
+
+const (
+	noneUnread unread = iota
+	olderUnread
+	allUnread
+)
+
 // selectedRanges returns the ranges in which List looks for letters. Those of kept records come
-// last, so that such a record is the twin of a dead letter, and not the other way round. hasUnread
-// is set if there are kept records that the options cannot select.
-func selectedRanges(ctx context.Context, c *admin.Client, o Options) (
-	all []changelog.Range, hasUnread bool, err error) {
+// last, so that such a record is the twin of a dead letter, and not the other way round.
+func selectedRanges(ctx context.Context, c *admin.Client, o Options) (all []changelog.Range, left unread, err error) {
 	kept := graph.DroppedTopic(c.Application)
 	topics := c.DeadLetters
 	if len(o.Topics) > 0 {
@@ -56,23 +69,36 @@ func selectedRanges(ctx context.Context, c *admin.Client, o Options) (
 		return t == kept
 	})...)
 	if err != nil || len(o.Topics) > 0 && !slices.Contains(topics, kept) {
-		return all, false, err
+		return all, noneUnread, err
 	}
 	ranges, err := c.Ranges(ctx, cluster.Stable, kept)
 	switch {
 	case cluster.IsGone(err) && len(topics) == 0 && !c.HasTopology(): // it is not known that there are no letters
-		return nil, false, fmt.Errorf("%w; check --application, or give the dead letter topic with --topic", err)
+		return nil, noneUnread, fmt.Errorf("%w; check --application, or give the dead letter topic with --topic", err)
 	case cluster.IsGone(err): // no instance of this release has run yet
-		return all, false, nil
+		return all, noneUnread, nil
 	case err != nil:
-		return nil, false, err
+		return nil, noneUnread, err
 	}
 	isKept := func(id string) bool { return strings.HasPrefix(id, kept+"/") }
-	if o.maySelectKept() && len(o.IDs) == 0 || slices.ContainsFunc(slices.Concat(o.IDs, o.Except), isKept) {
-		return append(all, ranges...), false, nil
+	isAskedFor := len(o.Reasons) > 0 || o.maySelectKept() && len(o.Topics) > 0
+	if isAskedFor && len(o.IDs) == 0 || slices.ContainsFunc(slices.Concat(o.IDs, o.Except), isKept) {
+		return append(all, ranges...), noneUnread, nil
 	}
 	hasRecords := slices.ContainsFunc(ranges, func(r changelog.Range) bool { return r.From < r.End })
-	return all, hasRecords && len(o.IDs) == 0, nil
+	if !hasRecords || len(o.IDs) > 0 {
+		return all, noneUnread, nil
+	}
+	if !o.maySelectKept() || slices.Equal(o.States, []string{Waiting}) { // no kept record is waiting
+		return all, allUnread, nil
+	}
+	for _, r := range ranges {
+		if r.End-r.From > KeptTail {
+			r.From, left = r.End-KeptTail, olderUnread
+		}
+		all = append(all, r)
+	}
+	return all, left, nil
 }
 
 func (o *Options) maySelectKept() bool {
@@ -82,6 +108,19 @@ func (o *Options) maySelectKept() bool {
 // mayTake reports whether the reasons of the options, or their absence, let a letter be selected.
 func (o *Options) mayTake(l *Letter) bool {
 	return (len(o.Reasons) == 0 || slices.Contains(o.Reasons, l.Reason)) && (!l.isKept || o.maySelectKept())
+}
+
+// findDate gives a record that was kept as "ahead" its event time. It was dropped before it had
+// one, so its header has the Kafka timestamp, which a replay must keep.
+func (s *scanner) findDate(l *Letter) {
+	if l.Reason != string(processor.Ahead) {
+		return
+	}
+	topic, _ := s.catalog.Topic(l.topic)
+	r := engine.Record{Key: l.record.Key, Value: l.record.Value, Time: l.record.Timestamp, Headers: headersOf(&l.record)}
+	if at, err := topic.EventTime(&r); err == nil && at >= 0 {
+		l.Time = text.Time(at)
+	}
 }
 
 // stateOfKept returns the state of a kept record, from the one that it would have as a dead letter.

@@ -42,6 +42,9 @@ type mark struct {
 	CoversNodes bool `json:"all,omitzero"`
 	// Reading is that of the current.CopyHeader; nil if the copy has none.
 	Reading *int64 `json:"reading,omitzero"`
+	// Replaces is the value of that header, if later passes are to take the copy and not the
+	// original. Instances read it.
+	Replaces string `json:"replaces,omitzero"`
 }
 
 // markOf returns the entry of a letter, or of one of its twins. With isAlone, the letter is about
@@ -74,10 +77,6 @@ func (g *ledger) isBeforeReset(at position) bool { return at.offset < g.resets[a
 
 // noteBeforeReset is for a letter that is known to be from before a reset which the ledger lacks.
 func (g *ledger) noteBeforeReset(at position) { g.resets[at.log] = max(g.resets[at.log], at.offset+1) }
-
-func ledgerTable(c *admin.Client, app string) cluster.Table {
-	return c.Table(admin.ReplayedTopic(app), "replayed dead letters")
-}
 
 // readLedger reads the entries that were written before a time, in ms.
 func readLedger(ctx context.Context, c *admin.Client, in changelog.Range, until int64) (*ledger, error) {
@@ -117,7 +116,7 @@ type Replays struct{ ledger *ledger }
 
 // ReadReplays returns the replays of an application.
 func ReadReplays(ctx context.Context, c *admin.Client) (Replays, error) {
-	entries, err := ledgerTable(c, c.Application).Range(ctx, cluster.Written)
+	entries, err := c.Ledger(c.Application).Range(ctx, cluster.Written)
 	if err != nil {
 		return Replays{}, err
 	}
@@ -143,7 +142,7 @@ type writer struct {
 const commitWithin = time.Minute
 
 func newWriter(ctx context.Context, c *admin.Client) (_ *writer, err error) {
-	w := &writer{ledger: ledgerTable(c, c.Application), id: c.Application + "-dlq-replay"}
+	w := &writer{ledger: c.Ledger(c.Application), id: c.Application + "-dlq-replay"}
 	if err := w.ledger.Create(ctx); err != nil {
 		return nil, err
 	}
@@ -174,6 +173,9 @@ func (w *writer) settle(l *Letter, isDismissed, hasTopology bool) *kgo.Record {
 		CoversNodes: isDismissed && !hasTopology}
 	if !isDismissed && l.copyOf != nil {
 		m.Reading = &l.copyOf.Reading
+		if !l.isFutile { // else only the original has a chance to count
+			m.Replaces = string(l.copyOf.Bytes())
+		}
 	}
 	r.Value, _ = json.Marshal(m) // it cannot fail: parse has made the node's name valid UTF-8
 	return r

@@ -79,6 +79,7 @@ type Letter struct {
 	needsByKey    bool   // its key has another partition now, if the topic has grown
 	isCounted     bool   // a backfill has counted its record
 	isUnchecked   bool   // a table that it joins was too long to read
+	isFutile      bool   // its copy is sure to be dropped
 	isBeforeReset bool   // or before a restore with --replace
 	course        `json:"-"`
 	keptFacts     `json:"-"`
@@ -100,6 +101,13 @@ type position struct {
 }
 
 func logOf(r changelog.Range) string { return fmt.Sprintf("%s.%x.%d", r.Topic, r.ID, r.Partition) }
+
+// id returns the Letter.ID at a position.
+func (p position) id() string {
+	rest, partition, _ := strings.CutLast(p.log, ".")
+	topic, _, _ := strings.CutLast(rest, ".")
+	return fmt.Sprintf("%s/%s@%d", topic, partition, p.offset)
+}
 
 func parse(in changelog.Range, r changelog.Record) *Letter {
 	h := make(map[string]string)

@@ -52,6 +52,8 @@ type Listing struct {
 	Erased int `json:"erased,omitzero"`
 	// HasUnreadKept is set if there are kept records, but the options do not select by ID or reason.
 	HasUnreadKept bool `json:"-"`
+	// HasOlderKept is set if there are kept records before the KeptTail, which were not read.
+	HasOlderKept bool `json:"-"`
 	// Risks has the warnings of the risky letters that are not selected.
 	Risks map[string]int `json:"risks,omitempty"`
 	// NeedsByKey is set if a risky letter, selected or not, may need Options.ByKey.
@@ -70,7 +72,7 @@ type Listing struct {
 
 // List reads all dead letter topics of the client, and the kept records.
 func List(ctx context.Context, c *admin.Client, catalog *text.Catalog, o Options) (*Listing, error) {
-	ranges, hasUnreadKept, err := selectedRanges(ctx, c, o)
+	ranges, left, err := selectedRanges(ctx, c, o)
 	if err != nil {
 		return nil, err
 	}
@@ -81,13 +83,13 @@ func List(ctx context.Context, c *admin.Client, catalog *text.Catalog, o Options
 	if err != nil {
 		return nil, err
 	}
-	entries, err := ledgerTable(c, c.Application).Range(ctx, cluster.Stable)
+	entries, err := c.Ledger(c.Application).Range(ctx, cluster.Stable)
 	if err != nil {
 		return nil, err
 	}
 	out := &Listing{Letters: []Letter{}, Sources: map[string]int{}, Warnings: map[string]int{}, States: map[string]int{},
 		Risks: map[string]int{}, IsRestored: s.backfills.restoredAt > 0, Aliases: c.Graph.Aliases(), scanner: s}
-	out.HasUnreadKept = hasUnreadKept
+	out.HasUnreadKept, out.HasOlderKept = left == allUnread, left == olderUnread
 	missing := setOf(slices.Concat(o.IDs, o.Except))
 	s.passed = func(id string) { delete(missing, id) }
 	err = s.scan(ctx, entries, func(l *Letter) error {
@@ -170,7 +172,7 @@ func Newest(ctx context.Context, c *admin.Client, catalog *text.Catalog, n int) 
 	if err != nil && !errors.Is(err, errControlDenied) { // an instance that may not use that topic has erased nothing
 		return nil, err
 	}
-	entries, err := ledgerTable(c, c.Application).Range(ctx, cluster.Stable)
+	entries, err := c.Ledger(c.Application).Range(ctx, cluster.Stable)
 	s.rows.longest = largestLedger
 	isUnknown := cluster.IsDenied(err) || entries.End > largestLedger
 	if isUnknown {
@@ -197,16 +199,14 @@ func Newest(ctx context.Context, c *admin.Client, catalog *text.Catalog, n int) 
 type scanner struct {
 	Options
 	*forecast
-	ranges   []changelog.Range
-	passed   func(id string) // is called for each letter, selected or not
-	versions []string        // see versionWarnings
-	erasures erasures
-	erased   int   // the kept records that scans have left out for that
-	resetAt  int64 // see lastReset
-	rows     *histories
-	// replayers returns the other versions of a dual run by the origins of the letters that they have
-	// replayed.
-	replayers func() (map[[16]byte]string, error)
+	ranges    []changelog.Range
+	passed    func(id string) // is called for each letter, selected or not
+	versions  []string        // see versionWarnings
+	erasures  erasures
+	erased    int   // the kept records that scans have left out for that
+	resetAt   int64 // see lastReset
+	rows      *histories
+	replayers func() (map[string]string, error) // see readReplayers
 }
 
 func newScanner(
@@ -215,7 +215,7 @@ func newScanner(
 	f, err := newForecast(ctx, c, catalog)
 	return &scanner{Options: o, forecast: f, ranges: ranges, passed: func(string) {}, versions: versionWarnings(ctx, c),
 		rows:      newHistories(ctx, c, catalog, ranges),
-		replayers: sync.OnceValues(func() (map[[16]byte]string, error) { return readReplayers(ctx, c) })}, err
+		replayers: sync.OnceValues(func() (map[string]string, error) { return readReplayers(ctx, c) })}, err
 }
 
 var errControlDenied = errors.New("dropped records are shown only if it is known that their keys were not erased")
@@ -266,6 +266,7 @@ func (s *scanner) scan(ctx context.Context, entries changelog.Range, visit func(
 			}
 			l.State = s.stateOf(l, g, seen)
 			if l.isKept {
+				s.findDate(l)
 				l.State = stateOfKept(l, l.State, s.MaxAhead)
 			}
 			if except[l.ID] { // only now, so that its twins stay out too
@@ -312,6 +313,7 @@ func (s *scanner) stateOf(l *Letter, g *ledger, seen map[identity]bool) string {
 		rows = s.warnOfRows(l, r)
 	}
 	isDropped, l.isUnchecked = isDropped || rows == stillMissing, rows == unchecked
+	l.isFutile = isDropped
 	isReadAgain, isReplayedElsewhere := s.warnIfReadAgain(l), s.warnOfReplayers(l)
 	// --state before-reset only says that the record is not read again. It does not accept these.
 	hasOwnRisk := isMisplaced || counted != backfilled.No || rows == changed || isReadAgain || isReplayedElsewhere

@@ -25,7 +25,7 @@ func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.
 	isInput func(topic string) bool, unread func(topic string, partition int32) (from, end int64),
 	reads func(topic string, partition int32, offset int64) bool,
 ) (lacking, doubled, later []string, err error) {
-	entries, err := ledgerTable(c, app).Range(ctx, cluster.Stable)
+	entries, err := c.Ledger(app).Range(ctx, cluster.Stable)
 	now, nowErr := readLedger(ctx, c, entries, math.MaxInt64)
 	then, thenErr := readLedger(ctx, c, entries, created.UnixMilli())
 	ranges, rangesErr := letterRanges(ctx, c, cluster.Stable)

@@ -28,7 +28,7 @@ func (u *UnreadReplays) Originals() []backfilled.Record { return u.originals }
 // nothing unless a letter was settled since the last call, so it can be repeated during a pause.
 func (u *UnreadReplays) Update(ctx context.Context, c *admin.Client, catalog *text.Catalog,
 	selects func(node string, r backfilled.Record) bool, next func(topic string, partition int32) int64) error {
-	entries, err := ledgerTable(c, c.Application).Range(ctx, cluster.Stable)
+	entries, err := c.Ledger(c.Application).Range(ctx, cluster.Stable)
 	if err != nil || entries.End == u.ledgerEnd {
 		return err
 	}

@@ -1,6 +1,7 @@
 package dlq
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -34,23 +35,16 @@ func versionWarnings(ctx context.Context, c *admin.Client) (all []string) {
 	return all
 }
 
-// readReplayers returns the other versions of a dual run by the origins of the letters that they
-// have replayed. It goes by their ledgers, which outlive their groups.
-func readReplayers(ctx context.Context, c *admin.Client) (map[[16]byte]string, error) {
-	if !graph.IsDual(c.Application) {
-		return nil, nil
-	}
-	topics, err := c.Admin.ListTopics(ctx)
+// readReplayers returns the other versions of a dual run by the origins and by the IDs of the
+// letters that they have replayed. It goes by their ledgers, which outlive their groups.
+func readReplayers(ctx context.Context, c *admin.Client) (map[string]string, error) {
+	others, err := c.OtherReplayers(ctx, c.Application)
 	if err != nil {
 		return nil, err
 	}
-	replayers := make(map[[16]byte]string)
-	for _, topic := range topics.Names() {
-		app, isLedger := strings.CutSuffix(topic, admin.ReplayedTopic(""))
-		if !isLedger || app == c.Application || graph.DualName(app, "") != graph.DualName(c.Application, "") {
-			continue
-		}
-		entries, err := ledgerTable(c, app).Range(ctx, cluster.Stable)
+	replayers := make(map[string]string)
+	for _, app := range others {
+		entries, err := c.Ledger(app).Range(ctx, cluster.Stable)
 		if err != nil {
 			return nil, err
 		}
@@ -60,15 +54,15 @@ func readReplayers(ctx context.Context, c *admin.Client) (map[[16]byte]string, e
 		}
 		for _, m := range g.settled {
 			if !m.IsDismissed {
-				replayers[m.origin] = app
+				replayers[string(m.origin[:])], replayers[m.at.id()] = app, app
 			}
 		}
 	}
 	return replayers, nil
 }
 
-// warnOfReplayers reports whether another version may have replayed the record of a letter. This
-// one has skipped that copy, but they share the outputs.
+// warnOfReplayers reports whether another version may have replayed the record of a letter. It
+// has failed in this one, as the original or as that copy, but they share the outputs.
 func (s *scanner) warnOfReplayers(l *Letter) bool {
 	replayers, err := s.replayers()
 	if err != nil {
@@ -78,9 +72,10 @@ func (s *scanner) warnOfReplayers(l *Letter) bool {
 	if len(replayers) == 0 {
 		return false
 	}
-	app, isReplayed := replayers[l.origin()]
-	if isReplayed {
+	origin := l.origin()
+	app := cmp.Or(replayers[string(origin[:])], replayers[l.ReplayOf])
+	if app != "" {
 		l.warn("version %s has replayed it, so the outputs may get its results twice", app)
 	}
-	return isReplayed
+	return app != ""
 }

@@ -147,6 +147,10 @@ func (e *Env) showLetterCounts(x *dlq.Listing, plain []string) {
 	if x.HasUnreadKept {
 		e.Out.Say("Dropped records are left out, unless you give their IDs or --reason; `dlq list` shows them.")
 	}
+	if x.HasOlderKept {
+		e.Out.Say("Of the dropped records, only the last %d offsets of each partition were read; --reason reads all.",
+			dlq.KeptTail)
+	}
 	if x.Erased > 0 {
 		e.Out.Say("%d dropped records are neither shown nor replayed, because their keys were erased since.", x.Erased)
 	}

@@ -14,6 +14,8 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/internal/tools/dlq"
+	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -23,12 +25,15 @@ type refunds struct {
 	binary
 	w        *apptest.World
 	isBroken atomic.Bool
+	// needsReplay lets a refund fail unless it is a replayed one.
+	needsReplay atomic.Bool
 }
 
 func (s *refunds) declare() *topology.Builder {
 	b := topology.New()
-	check := func(_, v string) bool {
-		if s.isBroken.Load() && strings.HasPrefix(v, "-") {
+	check := func(r processor.Record[string, string]) bool {
+		_, isCopy := r.Headers.Get(dlq.ReplayHeader)
+		if strings.HasPrefix(r.Value, "-") && (s.isBroken.Load() || s.needsReplay.Load() && !isCopy) {
 			panic("no refunds")
 		}
 		return true
@@ -38,7 +43,7 @@ func (s *refunds) declare() *topology.Builder {
 		n, _ := strconv.Atoi(y)
 		return strconv.Itoa(m + n)
 	}
-	b.Stream(tallyTopic("in").TimedByTimestamp()).Filter(check, topology.Named("check")).
+	b.Stream(tallyTopic("in").TimedByTimestamp()).FilterRecord(check, topology.Named("check")).
 		GroupByKey().Reduce("totals", store.FiniteKeys(9), add).To(tallyTopic("out"))
 	return b
 }
@@ -294,14 +299,15 @@ func TestDLQReplaysARecordWhoseRowHasCome(t *testing.T) {
 func TestOrderThatHadNoRowIsBilledOnceAfterEachRebuild(t *testing.T) {
 	t.Parallel()
 	savepointWorld(t, map[string]int32{"in": 1, "prices": 1, "out": 1}, func(w *apptest.World) {
-		b := binaryOf(w, "shop", func() *topology.Builder {
+		declare := func() *topology.Builder {
 			b := topology.New()
 			prices := b.Table("prices", tallyTopic("prices").TimedByTimestamp(), store.FiniteKeys(9))
 			b.Stream(tallyTopic("in").TimedByTimestamp()).JoinTable(prices, func(_, price string) string { return price }).
 				GroupByKey().Reduce("bills", store.FiniteKeys(9), func(x, y string) string { return x + "+" + y }).
 				To(tallyTopic("out"))
 			return b
-		})
+		}
+		b := binaryOf(w, "shop", declare)
 		dlqRun(w, b)
 		before := b.savepoint()
 		replay := []string{"dlq", "replay", "--reason", "no_row", "--execute"}
@@ -316,11 +322,31 @@ func TestOrderThatHadNoRowIsBilledOnceAfterEachRebuild(t *testing.T) {
 			b.ok(append(rebuild, "--execute")...).lacks("--skip")
 			b.whileRunning(func() {
 				w.Wait(15 * time.Second)
-				b.ok(replay...) // the original has found its row now, or is kept again
 				want += " 200"
 				outHas(w, want)
+				b.ok(replay...).says("sent: 0.")
 			})
 		}
+		b.ok("dualrun", "start", "v2", "--from=earliest", "--execute")
+		dlqRun(w, binaryOf(w, dualrunName, declare))
+		if all := w.Read(dualrunName + "-out-trial-topic"); len(all) != 1 || string(all[0].Value) != "200" {
+			t.Errorf("the dual run has %d bills, want one of 200", len(all))
+		}
+	})
+}
+
+func TestReplayedRecordCountsThoughItsOriginalWouldFailAgain(t *testing.T) {
+	withRefunds(t, func(s *refunds) {
+		before := s.savepoint()
+		s.fail()
+		s.replay()
+		s.totals("70")
+		s.needsReplay.Store(true)
+		s.restore(0, before, "--replace")
+		s.totals("70")
+		s.ok("reset", "--execute")
+		s.totals("70")
+		dlqHas(s.binary, "replayed")
 	})
 }
 

@@ -181,6 +181,50 @@ func TestKeptRecordWithAFutureDateHasTheTimeOfWriting(t *testing.T) {
 	})
 }
 
+func TestListReadsOnlyTheNewestKeptRecordsUnlessAsked(t *testing.T) {
+	withBilling(t, func(b billing) {
+		const misses = dlq.KeptTail + 200
+		b.whileRunning(func() {
+			b.w.SendN(misses, func(int) *kgo.Record {
+				return &kgo.Record{Topic: "orders", Key: []byte("ann"), Value: []byte("tea")}
+			})
+			b.w.Wait(10 * time.Second)
+		})
+		var all, newest []dlq.Letter
+		b.ok("dlq", "list", "--show", "0", "-o", "json", "--reason", "no_row").decode(&all)
+		b.ok("dlq", "list", "--show", "0", "-o", "json").decode(&newest)
+		if len(all) != misses || len(newest) == 0 || len(newest) > dlq.KeptTail {
+			t.Fatalf("%d are listed by reason and %d without, want %d and up to %d",
+				len(all), len(newest), misses, dlq.KeptTail)
+		}
+		if got, want := newest[len(newest)-1].ID, all[misses-1].ID; got != want {
+			t.Errorf("the list ends with %s, want %s", got, want)
+		}
+		b.ok("dlq", "list").says("--reason reads all")
+		b.ok("dlq", "list", "--state", "waiting").says("Dropped records are left out").lacks("would be dropped")
+	})
+}
+
+func TestKeptRecordWithAFutureDateInItsValueIsHeld(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
+		nextYear := time.Now().AddDate(1, 0, 0).Truncate(time.Second)
+		b := billing{binaryOf(w, "shop", func() *topology.Builder {
+			b := topology.NewStrict(time.Second)
+			dated := tallyTopic("in").TimedBy(func(_, _ string) time.Time { return nextYear })
+			b.Stream(dated).GroupByKey().Count("n", store.TTL(time.Hour))
+			return b
+		}), w}
+		b.whileRunning(func() {
+			b.send("in", "ann", "tea")
+			if l := b.lists("tea ahead dropped")[0]; !l.Time.Equal(nextYear) {
+				t.Errorf("it is listed at %v, want next year", l.Time)
+			}
+			b.ok("dlq", "replay", "--reason", "ahead", "--execute").says("sent: 0.")
+		})
+	})
+}
+
 func TestKeptRecordThatIsTooLargeStopsNothing(t *testing.T) {
 	withBilling(t, func(b billing) {
 		b.w.Create(keptTopic, 3, "max.message.bytes", "2000")
