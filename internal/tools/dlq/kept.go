@@ -135,17 +135,32 @@ func stateOfKept(l *Letter, state string, maxAhead time.Duration) string {
 	if l.Reason == string(processor.NullKey) {
 		l.Warnings = append(l.Warnings, "is dropped again unless the topology now gives it a key")
 	}
-	isStillAhead := l.Reason == string(processor.Ahead) && maxAhead > 0 && time.Until(l.Time) > maxAhead
-	if isStillAhead {
-		l.Warnings = append(l.Warnings, "its date is still in the future: produce it again with the right one")
+	why := whyDroppedAgain(l, maxAhead)
+	if why != "" {
+		l.Warnings = append(l.Warnings, why)
 	}
 	switch {
 	case state != Waiting:
 		return state
-	case isStillAhead:
+	case why != "":
 		return Dropped
 	}
 	return Kept
+}
+
+// whyDroppedAgain says what a replay of a kept record would not mend. It is empty if it may help.
+func whyDroppedAgain(l *Letter, maxAhead time.Duration) string {
+	switch processor.Reason(l.Reason) {
+	case processor.Ahead:
+		if maxAhead > 0 && time.Until(l.Time) > maxAhead {
+			return "its date is still in the future: produce it again with the right one"
+		}
+	case processor.Expired:
+		return "is too old again, unless the store now keeps a longer history"
+	case processor.RowNewer:
+		return "finds no row of its time again, unless you have produced a backdated one"
+	}
+	return ""
 }
 
 // lastReset returns the time of the application's last reset in ms, or 0. A reset by release 0.7.0

@@ -17,6 +17,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/tools/backfilled"
+	"github.com/kolkstreams/kolk/processor"
 )
 
 // ErrNotFound means that a selected letter does not exist.
@@ -313,7 +314,7 @@ func (s *scanner) stateOf(l *Letter, g *ledger, seen map[identity]bool) string {
 		rows = s.warnOfRows(l, r)
 	}
 	isDropped, l.isUnchecked = isDropped || rows == stillMissing, rows == unchecked
-	l.isFutile = isDropped
+	l.isFutile = isDropped || l.Reason == string(processor.Expired)
 	isReadAgain, isReplayedElsewhere := s.warnIfReadAgain(l), s.warnOfReplayers(l)
 	// --state before-reset only says that the record is not read again. It does not accept these.
 	hasOwnRisk := isMisplaced || counted != backfilled.No || rows == changed || isReadAgain || isReplayedElsewhere

@@ -225,6 +225,29 @@ func TestKeptRecordWithAFutureDateInItsValueIsHeld(t *testing.T) {
 	})
 }
 
+func TestKeptRecordThatIsOlderThanItsRowIsHeld(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, map[string]int32{"orders": 1, "prices": 1, "bills": 1}, func(w *apptest.World) {
+		b := billing{binaryOf(w, "shop", func() *topology.Builder {
+			b := topology.NewStrict(time.Second)
+			prices := b.VersionedTable("prices", tallyTopic("prices"), store.FiniteKeys(9), time.Hour)
+			b.Stream(tallyTopic("orders")).JoinAsOf(prices, func(_, price string) string { return price }).
+				To(tallyTopic("bills"))
+			return b
+		}), w}
+		b.whileRunning(func() {
+			early := time.Now()
+			w.Wait(time.Minute)
+			b.send("prices", "tea", "200")
+			w.SendAtOnce(&kgo.Record{Topic: "orders", Key: []byte("tea"), Value: []byte("1"), Timestamp: early})
+			w.Wait(10 * time.Second)
+			b.lists("1 row_newer dropped")
+			b.ok("dlq", "list").says("backdated")
+			b.ok("dlq", "replay", "--reason", "row_newer", "--execute").says("sent: 0.")
+		})
+	})
+}
+
 func TestKeptRecordThatIsTooLargeStopsNothing(t *testing.T) {
 	withBilling(t, func(b billing) {
 		b.w.Create(keptTopic, 3, "max.message.bytes", "2000")
