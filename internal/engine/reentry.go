@@ -16,7 +16,7 @@ const ReplayHeader = input.ReplayHeader
 // newReading returns the id of a meta.Reading that begins now. It is 0 for a recomputation, which
 // takes all records: it may miss a row for which the application has replayed the record.
 func (e *Env) newReading() int64 {
-	if e.IsReplay || e.Wall == nil { // a task that is only inspected has no clock
+	if e.IsReplay || e.Wall == nil { // tests and benchmarks open tasks without a clock
 		return 0
 	}
 	now, h := e.Wall(), fnv.New64a()
