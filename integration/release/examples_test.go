@@ -5,8 +5,11 @@ package release
 import (
 	"bytes"
 	"encoding/json/v2"
+	"io/fs"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -29,6 +32,7 @@ func TestExamplesOfTheLatestRelease(t *testing.T) {
 		t.Fatal(err)
 	}
 	examples := filepath.Join(dir, "examples")
+	applyUpgradeSteps(t, examples)
 	out, err := goIn(examples, "mod", "edit", "-replace", module+"="+root).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -37,10 +41,37 @@ func TestExamplesOfTheLatestRelease(t *testing.T) {
 	out, err = goIn(examples, "test", "-mod=mod", "-vet=off", "-count=1", "-timeout=50m", "-json", "./...").Output()
 	passed, failures := results(t, out)
 	if passed == 0 || err != nil && len(failures) == 0 {
-		t.Fatalf("%d tests have passed, and none has failed: %v", passed, err)
+		t.Fatalf("%d tests have passed: %v\n%v", passed, err, failures)
 	}
 	t.Logf("%d passed, %d failed", passed, len(failures))
 	breaks.Check(t, "example", failures)
+}
+
+// callsOrdered finds the calls of Builder.Ordered. Their builders are of New, which now is NewStrict,
+// so the changelog's step comes down to leaving them out. The builder may have no other use.
+var callsOrdered = regexp.MustCompile(`(\w+)\.Ordered\(\)`)
+
+// applyUpgradeSteps makes the changes without which a package would not compile, and so run no test.
+func applyUpgradeSteps(t *testing.T, examples string) {
+	t.Helper()
+	changed := 0
+	err := filepath.WalkDir(examples, func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(path) != ".go" {
+			return err
+		}
+		source, err := os.ReadFile(path)
+		if err != nil || !callsOrdered.Match(source) {
+			return err
+		}
+		changed++
+		return os.WriteFile(path, callsOrdered.ReplaceAll(source, []byte("_ = $1")), 0o600)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if changed == 0 {
+		t.Error("no example of the latest release calls Ordered; delete that step here")
+	}
 }
 
 func goIn(dir string, args ...string) *exec.Cmd {
