@@ -179,7 +179,7 @@ func (a *App) run(ctx context.Context) (err error) {
 	settings.URL = server.URL()
 	settings.Failover = failover
 	ctx, drain := a.withDrain(ctx)
-	in, err := instance.Start(ctx, settings)
+	in, err := instance.Start(ctx, settings, correction.SetKeys)
 	if err != nil {
 		if ctx.Err() != nil {
 			return nil // ctx ended during the start
@@ -225,7 +225,6 @@ func (a *App) settings() instance.Config {
 			Dropped:   dropHook(c.Hooks.OnDrop), Missed: dropHook(c.Hooks.OnMiss), DeadLettered: c.Hooks.OnDeadLetter,
 			Trace: c.Hooks.OnProcess, SkipRecords: slices.Clone(c.SkipRecords),
 			SharedOutputs: slices.Clone(c.SharedOutputs), AllowDroppedFields: c.AllowDroppedFields,
-			SetKeys: correction.SetKeys,
 		},
 		Graph: a.graph, Declared: a.declared, Brokers: c.Brokers, StateDir: c.StateDir, Rack: c.Rack, Kafka: c.Kafka,
 		Internal: cluster.InternalTopics{Replicas: c.InternalTopics.Replicas, Config: c.InternalTopics.Config},

@@ -91,7 +91,7 @@ type Instance struct {
 }
 
 // Start connects to the brokers, and compares state and offsets with the topology. Join follows.
-func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
+func Start(ctx context.Context, cfg Config, setKeys worker.SetKeys) (_ *Instance, err error) {
 	steps := watchStart(ctx, cfg.Observer)
 	isDual, err := pause.IsDual(ctx, cfg.startingCluster("role"))
 	if err != nil {
@@ -100,7 +100,8 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 		cfg.Graph = cfg.Declared
 	}
 	in := &Instance{cfg: cfg, fatal: make(chan error, 1), tasks: newTasks()}
-	env := &worker.Env{Config: cfg.Config, Graph: cfg.Graph, Host: in, Observer: cfg.Observer, Log: cfg.Log}
+	env := &worker.Env{Config: cfg.Config, Graph: cfg.Graph, Host: in, Observer: cfg.Observer, Log: cfg.Log,
+		SetKeys: setKeys}
 	in.env = env
 	env.Context, in.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, in.cancel)() // ctx only ends the start, because a drain outlives it

@@ -36,7 +36,7 @@ func start(t *testing.T, b *topology.Builder, o *report.Status, dir string, vn *
 		Graph: graph.GraphOf(top), Brokers: brokers, StateDir: dir,
 		Kafka:   []kgo.Opt{kgo.Dialer(vn.DialContext)},
 		Workers: 1, CloseTimeout: time.Minute, Observer: o, Log: slog.New(slog.DiscardHandler),
-	})
+	}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -66,7 +66,7 @@ func Journal(ctx context.Context, c *cluster.Cluster) ([]Entry, error) {
 	return Decode(c.Application, found)
 }
 
-// SetKeys implements worker.Config.SetKeys.
+// SetKeys implements worker.SetKeys.
 func SetKeys(ctx context.Context, c *cluster.Cluster) (func(store string, key []byte) bool, error) {
 	all, err := Journal(ctx, c)
 	return func(store string, key []byte) bool {

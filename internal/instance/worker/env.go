@@ -65,16 +65,19 @@ type Config struct {
 	// partner in a join, and that go to a dead letter topic. They may be nil.
 	Dropped, Missed func(drops.Drop)
 	DeadLettered    func(node string, err error)
-	// SetKeys reads which keys of stores the command `state set` has written.
-	SetKeys func(context.Context, *cluster.Cluster) (wasSet func(store string, key []byte) bool, err error)
 	// Trace is called before each record; kolk.Hooks.OnProcess documents it. It may be nil.
 	Trace func(record *kgo.Record, hasState bool) (ctx context.Context, done func(error))
 }
+
+// SetKeys reads which keys of stores the command `state set` has written. It is no part of Config,
+// or each user's package would compile the generic types that a Cluster reaches.
+type SetKeys func(context.Context, *cluster.Cluster) (wasSet func(store string, key []byte) bool, err error)
 
 // Env is what workers need from their instance, and share. Only Globals changes once tasks run.
 type Env struct {
 	Config
 	Context   context.Context // ends when the instance fails or is about to stop
+	SetKeys   SetKeys
 	Graph     *graph.Graph
 	Cluster   *cluster.Cluster
 	Dir       *statedir.Dir
