@@ -3,7 +3,6 @@ package retention_test
 import (
 	"context"
 	"log/slog"
-	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -57,7 +57,7 @@ var steps = []struct {
 	add     func(s stream, name string) stream
 }{
 	{false, func(s stream, _ string) stream { return s.MapValues(same) }},
-	{false, func(s stream, _ string) stream { return s.Peek(func(_, v string) { same(v) }) }},
+	{false, func(s stream, _ string) stream { return s.Peek(func(_, v string) { _ = same(v) }) }},
 	{false, func(s stream, name string) stream { return s.Repartition(name) }},
 	{false, func(s stream, _ string) stream { return s.Merge(s.FilterValues(func(string) bool { return false })) }},
 	{true, func(s stream, _ string) stream { return s.FilterValues(isPublic) }},

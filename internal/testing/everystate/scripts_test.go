@@ -204,6 +204,7 @@ func TestCommandsWriteAsThoseOfTheLastRelease(t *testing.T) {
 				if name == "letters" {
 					w.takeOut(got, copyHeader)
 					w.takeOut(got, readingOfCopy)
+					w.takeOut(got, originalOfCopy)
 				}
 				if diff := cmp.Diff(want, got); diff != "" {
 					w.T.Errorf("Kafka (-release +now):\n%s", diff)
@@ -215,10 +216,11 @@ func TestCommandsWriteAsThoseOfTheLastRelease(t *testing.T) {
 
 var resetOfKept = regexp.MustCompile(`^reset-replayed-topic "reset reset-dropped-topic\.[0-9a-f]{32}\.0 [1-9]\d*"$`)
 
-// These match what a replay adds, so that its record counts once. The release ignores both.
+// These match what a replay adds, so that its record counts once. The release ignores them.
 var (
-	copyHeader    = regexp.MustCompile(` ?\{"kolk\.replay\.of" "letters\.payments [0-9a-f]{32} 0 \d+ [1-9]\d*"\}`)
-	readingOfCopy = regexp.MustCompile(`,?"reading":[1-9]\d*`)
+	copyHeader     = regexp.MustCompile(` ?\{"kolk\.replay\.of" "letters\.payments [0-9a-f]{32} 0 \d+ [1-9]\d*"\}`)
+	readingOfCopy  = regexp.MustCompile(`,?"reading":[1-9]\d*`)
+	originalOfCopy = regexp.MustCompile(`,"replaces":"letters\.payments [0-9a-f]{32} 0 \d+ [1-9]\d*"`)
 )
 
 // takeOut removes an addition, which exactly one of the stored values must have.

@@ -420,7 +420,7 @@ func joined(b *topology.Builder) {
 
 func groupedRows(b *topology.Builder) {
 	sizes := latest(shuffled(b)).GroupBy(func(k, v string) (string, string) { return v, k }).Count("r", few)
-	inTurn(sizes.Stream().MapValues(func(n int64) string { return fmt.Sprint(n) }))
+	inTurn(sizes.Changes(func(key string, _ topology.Change[int64]) string { return key }))
 }
 
 // inTurn adds a store that needs the order of a stream. The topic of a count is not sorted otherwise.
