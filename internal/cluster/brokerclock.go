@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kolkstreams/kolk/internal/cluster/markers"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 )
 
@@ -18,13 +19,8 @@ func (c *Cluster) BrokerTime(ctx context.Context, id string) (at int64, err erro
 	const timeout = 10 * time.Second // ends the transaction if the process dies
 	var producer *kmsg.InitProducerIDResponse
 	err = whileBusy.Do(ctx, func() (err error) {
-		begin := kmsg.NewPtrInitProducerIDRequest()
-		begin.TransactionalID, begin.TransactionTimeoutMillis = &id, int32(timeout.Milliseconds())
-		producer, err = begin.RequestWith(ctx, c.Client)
-		if err != nil {
-			return err
-		}
-		return kerr.ErrorForCode(producer.ErrorCode)
+		producer, err = markers.InitProducer(ctx, c.Client, id, timeout)
+		return err
 	})
 	if err != nil {
 		return 0, err

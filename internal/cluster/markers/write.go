@@ -15,13 +15,8 @@ func (b Brokers) Write(ctx context.Context, id, topic string, n int32, within ti
 	defer cancel()
 	var producer *kmsg.InitProducerIDResponse
 	begin := func() (err error) {
-		req := kmsg.NewPtrInitProducerIDRequest()
-		req.TransactionalID, req.TransactionTimeoutMillis = &id, int32(within.Milliseconds())
-		producer, err = req.RequestWith(ctx, b.Client)
-		if err != nil {
-			return err
-		}
-		return kerr.ErrorForCode(producer.ErrorCode)
+		producer, err = InitProducer(ctx, b.Client, id, within)
+		return err
 	}
 	if err := patiently.Do(ctx, begin); err != nil {
 		return err
@@ -40,4 +35,17 @@ func (b Brokers) Write(ctx context.Context, id, topic string, n int32, within ti
 	}
 	// The coordinator writes the markers after its response, and refuses a new epoch until it is done.
 	return patiently.Do(ctx, begin)
+}
+
+// InitProducer asks once for the producer id and epoch of a transactional id. The broker ends its
+// transactions after the timeout.
+func InitProducer(ctx context.Context, client kmsg.Requestor, id string, timeout time.Duration) (
+	*kmsg.InitProducerIDResponse, error) {
+	req := kmsg.NewPtrInitProducerIDRequest()
+	req.TransactionalID, req.TransactionTimeoutMillis = &id, int32(timeout.Milliseconds())
+	producer, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	return producer, kerr.ErrorForCode(producer.ErrorCode)
 }
