@@ -16,10 +16,6 @@ import (
 // ReplayHeader has the ID of the letter in a replayed record.
 const ReplayHeader = "kolk.replay"
 
-// leastDelay is the shortest delay that counts, in ms. Concurrent calls of Send overtake each other
-// by less, and either order is right for them.
-const leastDelay = 500
-
 // Overdue describes the records of an input that have missed a deadline since the task was opened.
 // ForgetDisorder clears all but their count.
 type Overdue struct {
@@ -87,7 +83,7 @@ func (qs *Queues) latenessOf(q *queue, passed int64, isOvertaken bool) (l latene
 	if wasPassed {
 		provenDelay += qs.config.MaxIdle // the task has waited that long for it
 	}
-	return l, provenDelay >= leastDelay
+	return l, provenDelay >= order.LeastDelay
 }
 
 // checkDeadlines is called for a head that is no result of a clock, and is not dated ahead.
@@ -124,7 +120,7 @@ func (qs *Queues) CountOverdue(input int, d *graph.Deadline) {
 		x.NeededIdle = max(x.NeededIdle, qs.idleToCover(l.at, l.reached, qs.KnownFor(input)))
 	}
 	wall := qs.waits.now + qs.waits.toWall
-	if ahead := l.reached - wall; ahead >= leastDelay && ahead > wall-l.at {
+	if ahead := l.reached - wall; ahead >= order.LeastDelay && ahead > wall-l.at {
 		x.Ahead = max(x.Ahead, ahead)
 	}
 	x.WasInSeconds = x.WasInSeconds || LooksLikeSeconds(l.at)

@@ -5,6 +5,10 @@ import "github.com/kolkstreams/kolk/internal/state/span"
 // ClockSkew is by how many ms an event time may be past the wall clock without being of the future.
 const ClockSkew = 60_000
 
+// LeastDelay is the shortest delay that counts, in ms. Concurrent calls of Send overtake each other
+// by less, and either order is right for them.
+const LeastDelay = 500
+
 // Source gives the records of a source partition the times of their places. It is committed.
 //
 // The timestamps of a table often say when it was filled, and not since when its rows hold. Such a

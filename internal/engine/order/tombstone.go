@@ -17,12 +17,9 @@ package order
 // inputs of its task are in the past too. It goes at its timestamp, after all history, if no row
 // follows within 100 records, or if a clock of the topology may go by its time.
 
-// leastDelay is the skew in ms that is a producer's delay even if none is declared.
-const leastDelay = 500
-
 // isPunctual reports whether Skew is the delay of the partition's producer.
 func (s *Source) isPunctual(rules Rules) bool {
-	return s.hasTaken() && s.Skew <= max(rules.MaxDelay, leastDelay)
+	return s.hasTaken() && s.Skew <= max(rules.MaxDelay, LeastDelay)
 }
 
 // needsNextRow reports whether the turn of a tombstone depends on the rows behind it.
