@@ -200,6 +200,22 @@ func TestCatchUpTakesADeleteOfAnImportBeforeRecordsInFlight(t *testing.T) {
 	})
 }
 
+// The same with several tasks and topics: records further upstream may go to any task.
+func TestCatchUpTakesADeleteOfAnImportBeforeRecordsInAnyPartition(t *testing.T) {
+	declare := ordered(func(b *topology.Builder) {
+		priceOrNone(b.Stream(in).SelectKey(byID).Repartition("by-id").SelectKey(byRef).Repartition("by-ref"), table(b))
+	})
+	inWorld(t, 4, func(w *world) {
+		want := w.playSteps("tea=1@-900 ?none@-800 ?2@-600", declare)
+		r := w.start(kolk.Config{MaxIdle: hour}, declare)
+		w.Wait(2 * second)
+		w.OK(r.Stop())
+		w.playSteps("-tea jam=1@-850 tea=2@-700", declare)
+		w.verb(0, declare, "savepoint catch-up --execute")
+		w.expect(want...)
+	})
+}
+
 // The join has taken no order yet, and those in flight are of the present.
 func TestCatchUpLeavesALiveDeleteBehindRecordsInFlight(t *testing.T) {
 	declare := ordered(func(b *topology.Builder) { priceOrNone(rekeyed(b), table(b)) })
@@ -209,6 +225,21 @@ func TestCatchUpLeavesALiveDeleteBehindRecordsInFlight(t *testing.T) {
 		w.Wait(2 * second)
 		w.OK(r.Stop())
 		want = append(want, w.playSteps("?1 -tea ?none", declare)...)
+		w.verb(0, declare, "savepoint catch-up --execute")
+		w.playSteps("start", declare)
+		w.expect(want...)
+	})
+}
+
+// A slow table is in the past of the tombstone, but the orders have left that behind.
+func TestCatchUpPlacesADeleteByTheNewestInput(t *testing.T) {
+	declare := ordered(func(b *topology.Builder) {
+		priceOrNone(b.Stream(in).LeftJoinTable(b.Table("slow", other, few), withRow), table(b))
+	})
+	inWorld(t, 1, func(w *world) {
+		want := w.playSteps("tea=1@-900 start ?1 stop ?1", declare)
+		w.send(other, event{ID: "jam", At: w.at(-hour)})
+		want = append(want, w.playSteps("-tea ?none", declare)...)
 		w.verb(0, declare, "savepoint catch-up --execute")
 		w.playSteps("start", declare)
 		w.expect(want...)
