@@ -203,8 +203,8 @@ type Misses struct {
 // meet the rows and the other records of its key. A notice says what to do.
 //
 // kolk checks a sample of the keys if the task has state or a join: the first records, and then one
-// in about a hundred. It does not check null keys, or topics that it writes itself. Keys that
-// librdkafka or sarama has placed are not listed if they meet all the same.
+// in about a hundred. It does not check null keys, or topics that it writes itself. A topic with
+// the partitioner of librdkafka or sarama is not listed if equal keys still reach the same task.
 type Misplaced struct {
 	Topic     string
 	Sampled   int64 // checked keys

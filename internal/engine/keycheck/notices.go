@@ -19,8 +19,8 @@ func KeyNotices(checks []PartitionCheck) (out []notice.Notice) {
 	return append(out, SpellingNotices(checks)...)
 }
 
-// Wrong returns the sums of the topics with keys in wrong partitions. It leaves out those whose
-// keys meet all the same, because one client has placed them and those of the other topics.
+// Wrong returns the sums of the topics with keys in wrong partitions. It leaves out a topic that
+// has the same partitioner as the other topics, because equal keys still reach the same task.
 func Wrong(checks []PartitionCheck) (out []PartitionCheck) {
 	if !slices.ContainsFunc(checks, func(p PartitionCheck) bool { return p.Misplaced > 0 }) {
 		return nil

@@ -49,7 +49,8 @@ func groupsOf(c *cluster.Cluster) map[int]group {
 		}
 		x := input{Placing: in.Node.Placing(c.Application), topic: in.Full(c.Application), hasRows: in.HasRows,
 			hasStart: in.Start != graph.Start{}}
-		if x.partitions = c.Topics.Count(x.topic); isUsers {
+		x.partitions = c.Topics.Count(x.topic)
+		if isUsers {
 			x.reading = in.Node.Serdes.Reading
 		}
 		all[x.Group] = append(all[x.Group], x)

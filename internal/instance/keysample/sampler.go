@@ -286,7 +286,8 @@ func (s *Sampler) begin(w *watched, atLeast int64) *reading {
 		defer close(r.done)
 		g := s.inputsOf(w)
 		found, proven, err := s.read(g, began, atLeast, needsPast && g.isUndeclared())
-		if r.err = err; err != nil && s.ctx.Err() == nil {
+		r.err = err
+		if err != nil && s.ctx.Err() == nil {
 			s.c.Log.Debug("cannot sample keys", "topics", g.users(), "error", err)
 		}
 		isSuspect := found != nil && w.id.global == "" && !found.keys.IsAsDeclared()

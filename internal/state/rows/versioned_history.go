@@ -223,8 +223,8 @@ func (h *history) put(key, value []byte, t int64) state.Written {
 	return state.Latest
 }
 
-// takesOld reports whether a version from before the history is put all the same, because its key
-// has no newer one. A delete that has left the history does not count, even if it is still stored.
+// takesOld reports whether to store a version that is older than the history. Its key must have no
+// newer one. A delete that has left the history does not count, even if it is still stored.
 func (h *history) takesOld(key []byte, t int64) bool {
 	if !h.latest.env.TakesOldRows {
 		return false
