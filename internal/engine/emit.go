@@ -13,7 +13,11 @@ func (t *Context) Emit(topic string, partition int32, key, value []byte, at int6
 	if e := t.current.Rec().Erasure; e != nil && t.isRepartition(topic) {
 		headers = e.Mark(headers)
 	}
-	headers = t.Clocks().Send(topic, at, headers)
+	var place int64
+	if t.env.Replays.HasDeferrals() {
+		place = t.env.Replays.PlaceOf(t.env.App, topic, key, value, at)
+	}
+	headers = t.Clocks().Send(topic, at, place, headers)
 	if err := t.env.Output.Emit(topic, partition, key, value, at, headers); err != nil {
 		t.drops.Fail("produce", t.writer(topic), t.current.Rec(), err)
 	}

@@ -20,7 +20,7 @@ func (t *Task) openParts() error {
 	t.current = current.New(current.Config{Task: t.ID, Partition: t.Partition, Topics: t.inputs, TopicID: e.TopicID,
 		Drain: current.DrainOf(e.Context), Inputs: t.Sub.Inputs, Origin: t.queues.HeadOrigin})
 	t.carried = carried.New(carried.Config{App: e.App, Sub: t.Sub, TopicID: e.TopicID, Committed: e.Committed,
-		Former: e.Former, Reading: e.newReading()})
+		Former: e.Former, Reading: t.newReadings()})
 	t.drops = drops.New(drops.Config{App: e.App, Sub: t.Sub, Partition: t.Partition, Current: &t.current, Queues: t.queues,
 		Log: e.Log, OnDecode: e.OnDecode, OnProcess: e.OnProcess, OnProduce: e.OnProduce, IsReplay: e.IsReplay,
 		HasMaxAhead: e.MaxAhead > 0, HasOtherProducers: e.HasOtherProducers, Wall: e.Wall, Partitions: e.Partitions,
@@ -49,7 +49,6 @@ func (t *Task) openParts() error {
 	t.readers.Open(readers.Config{Sub: t.Sub, Partition: t.Partition, Topics: t.inputs, Queues: t.queues,
 		Current: &t.current, Carried: &t.carried, Drops: &t.drops, Stores: &t.stores, Clocks: &t.clocks, App: e.App,
 		Log: e.Log, Plan: e.Plan, SkipRecords: e.SkipRecords, MaxIdle: e.MaxIdle, MaxAhead: e.MaxAhead, Leeway: e.Leeway,
-		Wall: e.Wall, CheckWall: e.CheckWall, Partitions: e.Partitions, CheckGrowth: e.CheckGrowth, IsReplay: e.IsReplay,
-		Replays: e.Replays})
+		Wall: e.Wall, CheckWall: e.CheckWall, Partitions: e.Partitions, CheckGrowth: e.CheckGrowth, Replays: e.Replays})
 	return nil
 }

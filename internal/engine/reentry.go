@@ -13,15 +13,20 @@ import (
 // ReplayHeader has the ID of the letter in a replayed record.
 const ReplayHeader = input.ReplayHeader
 
-// newReading returns the id of a meta.Reading that begins now. It is 0 for a recomputation, which
-// takes all records: it may miss a row for which the application has replayed the record.
-func (e *Env) newReading() int64 {
-	if e.IsReplay || e.Wall == nil { // tests and benchmarks open tasks without a clock
-		return 0
+// newReadings returns the carried.Config.Reading of a task. A driver without Replays begins no pass.
+func (t *Task) newReadings() func(input int) meta.Reading {
+	e := &t.env
+	if e.Replays == nil {
+		return nil
 	}
-	now, h := e.Wall(), fnv.New64a()
-	fmt.Fprint(h, e.App, " ", now)
-	return meta.ReadingID(now, h.Sum64())
+	h := fnv.New64a()
+	fmt.Fprint(h, e.App, " ", e.Wall(), " ", e.IsReplay)
+	id, knows := int64(h.Sum64()>>16)|1, e.Replays.Newest()
+	return func(input int) meta.Reading {
+		from, end := e.Replays.Range(t.inputs[input], t.Partition)
+		return meta.Reading{ID: meta.Some(id), From: meta.Some(from), Knows: meta.Number{Value: knows, IsSet: knows > 0},
+			End: meta.Number{Value: end, IsSet: end > 0}}
+	}
 }
 
 // MayReenter reports whether a record of the task can have a Reentry.

@@ -46,8 +46,8 @@ type Env struct {
 	// means Stop.
 	OnDecode, OnProcess, OnProduce graph.Policy
 	SkipRecords                    []string // records that are dropped unread: see current.RecordName
-	// Replays are the records whose copies a later pass takes in their place.
-	Replays current.Replays
+	// Replays are those that a later pass repeats; may be nil.
+	Replays *current.Replays
 	// MaxIdle is how long the task waits for an empty input, in ms; if negative, it never waits.
 	MaxIdle int64
 	// MaxAhead is how far event times may be past the wall clock, in ms. Records with later times

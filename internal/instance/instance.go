@@ -154,7 +154,7 @@ func Start(ctx context.Context, cfg Config, setKeys worker.SetKeys) (_ *Instance
 		return nil, err
 	}
 	in.agent.Go(func() { env.Pauses.Run(env.Context) })
-	if err := in.readRoleAndReplays(steps); err != nil {
+	if err := in.readRoleAndReplays(steps, committed); err != nil {
 		return nil, err
 	}
 	steps.begin(withGroup("looking for other writers of the outputs"))

@@ -17,8 +17,8 @@ type Config struct {
 	Committed []meta.Committed
 	// Former has the stores that other inputs fed in the version before: see upgrade.Starts.Clocks.
 	Former meta.Meta
-	// Reading is the id for each input that has no present meta.Reading; 0 if none is to begin.
-	Reading int64
+	// Reading returns a new one for an input that has none. If it is nil, none begins.
+	Reading func(input int) meta.Reading
 }
 
 // Facts are what a task keeps in the metadata of its offsets.
@@ -30,7 +30,7 @@ type Facts struct {
 	hashes []uint32 // meta.NameHash of each input topic, without those that a pattern has matched
 
 	sorting sortingTopic
-	reading int64 // see Config
+	reading func(input int) meta.Reading // see Config
 
 	clocks  map[meta.Clock]*number
 	marks   map[meta.Mark]*number

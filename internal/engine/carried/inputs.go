@@ -55,8 +55,10 @@ func (in *inputParts) listFormerParts() []meta.Part {
 func (f *Facts) beginReading(input int) {
 	in, decl := &f.inputs[input], f.sub.Inputs[input]
 	present := &in.source.Readings.Present
-	if f.reading != 0 && !decl.IsInternal() && decl.Pattern == nil && !present.ID.IsSet {
-		present.ID, present.From = meta.Some(f.reading), meta.Some(min(present.From.Or(in.from), in.from))
+	if f.reading != nil && !decl.IsInternal() && decl.Pattern == nil && !present.ID.IsSet {
+		next := f.reading(input)
+		next.From = meta.Some(max(next.From.Or(0), min(present.From.Or(in.from), in.from)))
+		*present = next
 	}
 }
 

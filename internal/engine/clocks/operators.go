@@ -87,14 +87,14 @@ func (op *Operators) NoteForward(n *graph.Node, at int64) {
 
 // Send notes the event time of a record that the task sends to a topic, and returns its headers.
 // With ordering, a sorted topic gets the record's place in one more. They are valid until the next
-// call.
-func (op *Operators) Send(topic string, at int64, headers []input.Header) []input.Header {
+// call. notBefore is the place of a current.Deferral, or 0.
+func (op *Operators) Send(topic string, at, notBefore int64, headers []input.Header) []input.Header {
 	op.limits.lags.noteSent(topic, at)
 	op.sources.noteSent(topic, at)
 	if !op.isOrdered {
 		return headers
 	}
-	return op.places.stamped(topic, at, headers)
+	return op.places.stamped(topic, at, notBefore, headers)
 }
 
 // ExpiryTime returns the event time for the delete of an entry that has expired in a store: that of

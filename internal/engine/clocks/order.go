@@ -52,7 +52,7 @@ func (pl *places) noteDisorder() { *pl.disorderedAt = pl.env.Wall() }
 
 // stamped returns the headers for a record to a topic, with the stamp if that is sorted. They are
 // valid until the next call.
-func (pl *places) stamped(topic string, at int64, headers []input.Header) []input.Header {
+func (pl *places) stamped(topic string, at, notBefore int64, headers []input.Header) []input.Header {
 	if !slices.Contains(pl.sorted, topic) {
 		return headers
 	}
@@ -66,6 +66,9 @@ func (pl *places) stamped(topic string, at int64, headers []input.Header) []inpu
 		s = pl.stamper.OfClock(at, reached)
 	}
 	s.Writer = pl.env.Partition
+	if notBefore > 0 && s.Postpone(notBefore) {
+		s.Flags |= order.Unsorted // else it would hold up the later records of this task
+	}
 	if *pl.hasSetBack > 0 {
 		s.Flags |= order.SetBack
 	}

@@ -17,6 +17,7 @@ type EventTime struct {
 	IsRedated     bool         // see meta.Redated
 	Wall          int64        // see order.Rules
 	Behind        order.Behind // see Queues.LookAhead
+	NotBefore     int64        // the earliest place of a replayed record; 0 for others
 }
 
 // Of returns the times of the record that has this event time.
@@ -75,6 +76,10 @@ func (qs *Queues) SetTime(input int, t EventTime) {
 	q.known, q.time, q.goesAt = true, t, t.At
 	if q.hasTurns {
 		q.placeHead()
+	}
+	if t.NotBefore > 0 {
+		q.goesAt = max(q.goesAt, t.NotBefore)
+		q.stamp.Postpone(t.NotBefore)
 	}
 	if qs.Levels() || qs.waits.areReported {
 		qs.hasUncommitted = true // the frontier needs the place at which the source stops or waits

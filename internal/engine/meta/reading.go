@@ -3,23 +3,15 @@ package meta
 // Reading is one pass over a partition of a user's topic, by one application. It begins with a
 // first start, a reset or a restore, and lasts through all restarts and deploys.
 type Reading struct {
-	ID   Number // see ReadingID
+	ID   Number // never 0
 	From Number // its first offset; a restore may set it before the pass has an id
-	// Waited is the number of its first records that it has got from a restored sorting topic.
-	Waited Number
-}
-
-const hashBits = 20
-
-// ReadingID returns the id of a pass that begins at a time, in ms. It is never 0.
-func ReadingID(began int64, hash uint64) int64 {
-	return max(began, 0)<<hashBits | int64(hash>>(64-hashBits)) | 1
+	// Knows is the time of the last replay before the pass has begun, in ms.
+	Knows Number
+	// End is the offset after the last copy that the pass takes in place of its original.
+	End Number
 }
 
 func (r Reading) has(offset int64) bool { return r.ID.IsSet && r.From.IsSet && r.From.Value <= offset }
-
-// fetches reports whether the pass reads an offset from the user's topic itself.
-func (r Reading) fetches(offset int64) bool { return r.has(offset - r.Waited.Or(0)) }
 
 // Readings say by which pass a record has come into the state. A replay of a dead letter names the
 // pass in which the record has failed. Any other pass must take only one of original and copy.
@@ -52,28 +44,35 @@ func (x Readings) Repeats(offset, failedIn int64) bool {
 	return own != 0 && own != failedIn
 }
 
-// PrefersCopy reports whether the pass that fetches an offset leaves that record out, and takes its
+// PrefersCopy reports whether the pass that reads an offset leaves that record out, and takes its
 // copy. The record has failed in a pass, and was replayed at a time in ms. A pass that has begun
 // before that may have taken the original already.
 func (x Readings) PrefersCopy(offset, failedIn, replayedAt int64) bool {
 	r := x.Present
-	if !r.fetches(offset) {
+	if !r.has(offset) {
 		r = x.Saved
 	}
-	return r.fetches(offset) && r.ID.Value != failedIn && replayedAt <= r.ID.Value>>hashBits
+	return r.has(offset) && r.ID.Value != failedIn && replayedAt <= r.Knows.Or(0)
 }
 
-// restored returns them for an application that has yet to begin its own pass.
+// Continued returns them for a pass that goes on from their offset, and has yet to begin.
+func (x Readings) Continued() Readings {
+	saved := x.Saved
+	if x.Present.ID.IsSet {
+		saved = x.Present
+	}
+	saved.End = Number{}
+	return Readings{Saved: saved}
+}
+
+// restored is Continued for the restore of a savepoint.
 func (x Readings) restored(to *Restore) Readings {
 	if !to.KeepsOffsets || to.IsNew {
 		return Readings{}
 	}
-	out := Readings{Saved: x.Saved}
-	if x.Present.ID.IsSet {
-		out.Saved = x.Present
-	}
+	out := x.Continued()
 	if to.Waiting > 0 {
-		out.Present.From, out.Present.Waited = Some(to.Next-to.Waiting), Some(to.Waiting)
+		out.Present.From = Some(to.Next - to.Waiting)
 	}
 	return out
 }

@@ -95,7 +95,7 @@ const (
 	// before it are still watermarks.
 	OtherClock
 	// Unsorted is set if the record may go before earlier ones of its writer, whose source is sorted.
-	// Only the first repartition topic has it.
+	// Only the first repartition topic has it. A record that is deferred for a replay has it too.
 	Unsorted
 	// Straggler is set if the record was further behind its partition than the delay, so its place is
 	// later than its time. No earlier place is in flight, so it is still a watermark.
@@ -107,6 +107,16 @@ const (
 
 // IsWatermark reports whether clocks may go to the time of a place with these flags.
 func (f Flags) IsWatermark() bool { return f&(Inexact|OtherClock) == 0 }
+
+// Postpone moves a replayed record to the place of its replay, and reports whether that is later
+// than its own. No clock goes there, or the records behind it would be late.
+func (s *Stamp) Postpone(to int64) bool {
+	isEarlier := s.Time < to
+	if isEarlier {
+		s.Time, s.Flags = to, s.Flags|OtherClock
+	}
+	return isEarlier
+}
 
 // Append appends the value of the Header. The time does not go by the timestamp of the record,
 // which a broker may replace.

@@ -13,6 +13,7 @@ func (t *Set) DecodeHead(i int) {
 	for r := t.env.Queues.Undecoded(i); r != nil; r = t.env.Queues.Undecoded(i) {
 		e, ok := t.decodeWithTime(i, r)
 		if ok {
+			e.NotBefore = placeOfCopy(r)
 			t.env.Queues.SetTime(i, e)
 			return
 		}
@@ -57,7 +58,7 @@ func (t *Set) decode(i int, r *input.Record) (at int64, ok bool) {
 	s := &t.sources[i]
 	t.env.Drops.NoteTimestamp(i, r.Time)
 	t.beginDecoding(i, r)
-	if t.isDuplicate(i, r) {
+	if t.isDuplicate(i, r) || t.isReplacedOrigin() {
 		t.env.Drops.Of(t.env.Sub.Inputs[i].Node, "duplicate").Drop(t.env.Current.Rec())
 		return 0, false
 	}

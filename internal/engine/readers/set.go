@@ -52,8 +52,7 @@ type Config struct {
 	Log                       *slog.Logger
 	Plan                      *progress.Plan
 	SkipRecords               []string
-	Replays                   current.Replays
-	IsReplay                  bool
+	Replays                   *current.Replays
 	MaxIdle, MaxAhead, Leeway int64
 	Wall                      func() int64
 	CheckWall                 func()
@@ -77,8 +76,8 @@ type Set struct {
 type source struct {
 	reader    Reader
 	guard     keycheck.Guard
-	replays   map[int64]current.Replay // by the offset of the original
-	feedsTime bool                     // see progress.Plan.FeedsEventTime
+	replays   map[int64]current.Replacement // by the offset of the original
+	feedsTime bool                          // see progress.Plan.FeedsEventTime
 }
 
 // Open prepares the inputs, which have no readers yet.

@@ -91,7 +91,7 @@ type Env struct {
 	// Past is what the start of the instance has found.
 	Past upgrade.Result
 	// Replays are those of engine.Env. The start reads them.
-	Replays current.Replays
+	Replays *current.Replays
 	// ConfluentKeys is that of engine.Env. The start sets it when it has bound the serdes.
 	ConfluentKeys meta.Number
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/tools/backfilled"
+	"github.com/kolkstreams/kolk/internal/tools/dlq"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -133,6 +134,15 @@ func (s *letterShop) replaceNotes(value []byte) {
 			s.SendAtOnce(&kgo.Record{Topic: r.Topic, Key: r.Key, Value: value})
 		}
 	}
+}
+
+// replayAsRelease7 replays the letter of the order of 100 without naming its original.
+func (s *letterShop) replayAsRelease7() {
+	s.exits(0, "dlq dismiss dead/0@0 --execute") // for the key of the entry
+	entry := s.Read("app-replayed-topic")[0]
+	s.SendAtOnce(&kgo.Record{Topic: entry.Topic, Key: entry.Key, Value: []byte("{}")},
+		&kgo.Record{Topic: "usage", Key: []byte("tea"), Value: []byte("100"), Timestamp: s.now,
+			Headers: []kgo.RecordHeader{{Key: dlq.ReplayHeader, Value: []byte("dead/0@0")}}})
 }
 
 const isCounted = `counts twice in "s", whose backfill has counted it: dismiss it`
@@ -270,12 +280,20 @@ func TestReplayHoldsALetterWhoseRowHasChanged(t *testing.T) {
 func TestBackfillAfterAReplayCountsOnce(t *testing.T) {
 	withLetter(t, "read", letterShop{}, func(s *letterShop) {
 		s.replays("", 1, 202)
-		s.exits(verbs.Negative, execute+"s", "replayed dead letters")
+		s.exits(0, execute+"s")
+		s.replays("", 0, 202)
 	})
 	withLetter(t, "unread", letterShop{}, func(s *letterShop) {
 		s.stop()
-		dir := s.save()
 		s.exits(0, "dlq replay --execute", "Letters sent: 1.")
+		s.exits(0, execute+"s")
+		s.deploy(false)
+		s.replays("", 0, 202)
+	})
+	withLetter(t, "unread, from 0.7.0", letterShop{}, func(s *letterShop) {
+		s.stop()
+		dir := s.save()
+		s.replayAsRelease7()
 		const why = "usage has replayed dead letters"
 		s.exits(0, "backfill --no-save s", "Not checked yet: "+why)
 		s.exits(verbs.Negative, execute+"s", why, "--allow-missing-history")

@@ -49,13 +49,18 @@ func TestDeadLetterExcusesOnlyTheKeysThatItReaches(t *testing.T) {
 			w.command(verbs.CannotTell, right, "reconcile", "other dead letters")
 			check()
 			w.beside(right, "dlq replay --execute")
-			check()
+			if failsInside {
+				check()
+				return
+			}
+			w.command(0, right, "reconcile", "store totals equal")
+			w.command(verbs.Negative, wrong, "explain totals c1", "has 63, and the recomputation 115")
 		})
 	}
 }
 
-// The original finds no row in any recomputation. Only the copy does, which the input does not show.
-func TestReplayOfARecordThatStillIsDroppedExcusesAllKeys(t *testing.T) {
+// The original would find no row. The recomputation gives it the place of the copy.
+func TestRecomputationRepeatsAReplayToARepartitionTopic(t *testing.T) {
 	declare := func(poison int64) job {
 		return func(b *topology.Builder) {
 			apptest.Strict(b)
@@ -75,12 +80,12 @@ func TestReplayOfARecordThatStillIsDroppedExcusesAllKeys(t *testing.T) {
 		w.send(prices, "tea", 2, 0)
 		w.beside(declare(0), "dlq replay --execute", "has changed since", "Letters sent: 0.")
 		w.beside(declare(0), "dlq replay --state risky --execute", "Letters sent: 1.")
-		w.command(verbs.CannotTell, declare(0), "explain totals all", "has 200", "may have been replayed")
+		w.command(0, declare(0), "explain totals all", "the same value")
 	})
 }
 
-// The application has the total 11 for c1. The recomputation has 21, or 1 without the letter.
-func TestReplayExcusesAllKeysThatATotalChooses(t *testing.T) {
+// The application has the total 11 for c1. With original and copy, the recomputation would have 21.
+func TestReplayCountsOnceInTheKeysThatATotalChooses(t *testing.T) {
 	declare := func(poison int64) job {
 		return func(b *topology.Builder) {
 			apptest.Strict(b)
@@ -100,7 +105,6 @@ func TestReplayExcusesAllKeysThatATotalChooses(t *testing.T) {
 		w.send(usage, "c1", 10, -time.Second)
 		w.run(declare(10))
 		w.beside(declare(0), "dlq replay --execute")
-		w.command(verbs.CannotTell, declare(0), "reconcile --store sizes", "replayed dead letters")
-		w.command(verbs.CannotTell, declare(0), "explain sizes 11", "has 2", "replayed dead letters")
+		w.command(0, declare(0), "reconcile --store sizes", "store sizes equal")
 	})
 }

@@ -90,7 +90,8 @@ func (p *Plan) unreadReplays(ctx context.Context, at recompute.Position) []backf
 		isOnOtherBranch := slices.ContainsFunc(p.scope.Nodes, func(n *graph.Node) bool {
 			return n.Name == node && !slices.Contains(p.scope.upstream, n)
 		})
-		return in != nil && !in.IsInternal() && r.Offset >= read.From && !isOnOtherBranch
+		return in != nil && !in.IsInternal() && r.Offset >= read.From && !isOnOtherBranch &&
+			!p.job.Replaces(local.Partition{Topic: r.Topic, Number: r.Partition}, r.Offset)
 	}
 	next := func(topic string, n int32) int64 {
 		partition := local.Partition{Topic: topic, Number: n}

@@ -68,7 +68,7 @@ func newForecast(ctx context.Context, c *admin.Client, catalog *text.Catalog) (*
 	f.moved = sync.OnceValues(f.whyMoved)
 	f.heir = sync.OnceValues(func() (pause.Heir, error) { return pause.FindHeir(ctx, c.Cluster, 10*time.Second) })
 	f.settings = sync.OnceValue(func() map[string]cluster.Settings {
-		all, _ := cluster.ReadSettings(ctx, c.Client, slices.Collect(maps.Keys(f.inputs))...) // see isCopyNeeded
+		all, _ := cluster.ReadSettings(ctx, c.Client, slices.Collect(maps.Keys(f.inputs))...) // see Letter.isCompacted
 		return all
 	})
 	offsets, err := c.Committed(ctx, false)
@@ -126,6 +126,7 @@ type route struct {
 	// The stores that drop late records: in the task, and downstream of repartition topics.
 	near, far []*state.Decl
 	lookups   []lookup
+	place     int64       // see current.Copy
 	failed    *graph.Node // the source if it is not known; nil if a replay would not pass it
 	// ends has the first node with an effect on each way, unless it takes the record for a duplicate.
 	ends           []*graph.Node
@@ -233,7 +234,8 @@ func (f *forecast) newRoute(in input, key routeKey) *route {
 	if r.isJudged = true; isCutOff || hasSeenIt(failed) {
 		return r
 	}
-	r.failed, r.lookups = failed, f.lookupsAt(in.node, slices.Concat(way, f.far.Downstream(hasSeenIt, first)))
+	passed := slices.Concat(way, f.far.Downstream(hasSeenIt, first))
+	r.failed, r.lookups, r.place = failed, f.lookupsAt(in.node, passed), f.placeAfterRows(passed)
 	hasEffect := func(n *graph.Node) bool {
 		return n.WrittenStore != "" || n.IsProcessor || n.SetsTime || len(f.far.After[n]) == 0 ||
 			f.far.Output[n] != nil && !f.far.Output[n].Repartition

@@ -3,7 +3,6 @@ package dlq
 import (
 	"cmp"
 	"context"
-	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"math"
@@ -13,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster/replayed"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -28,23 +28,22 @@ type ledger struct {
 	resets   map[string]int64 // by position.log
 	settled  map[position]mark
 	covering map[identity]mark
+	newest   int64 // see nextTime
 }
 
-// mark is the value of a letter's entry.
+// nextTime returns the current.Copy.At of the next replay. It ascends whatever the clock says,
+// because a pass tells by it which replays it has known.
+func (g *ledger) nextTime(now int64) int64 {
+	g.newest = max(g.newest+1, now)
+	return g.newest
+}
+
+// mark is a letter's entry.
 type mark struct {
-	at          position
-	origin      [16]byte
-	written     int64  // in ms
-	Node        string `json:"node,omitzero"` // see course.scope
-	HasEntered  bool   `json:"entered,omitzero"`
-	IsDismissed bool   `json:"dismissed,omitzero"`
-	// CoversNodes is set for a dismissal without a topology, which cannot tell the nodes apart.
-	CoversNodes bool `json:"all,omitzero"`
-	// Reading is that of the current.CopyHeader; nil if the copy has none.
-	Reading *int64 `json:"reading,omitzero"`
-	// Replaces is the value of that header, if later passes are to take the copy and not the
-	// original. Instances read it.
-	Replaces string `json:"replaces,omitzero"`
+	replayed.Entry
+	at      position
+	origin  [16]byte
+	written int64 // in ms
 }
 
 // markOf returns the entry of a letter, or of one of its twins. With isAlone, the letter is about
@@ -89,9 +88,12 @@ func readLedger(ctx context.Context, c *admin.Client, in changelog.Range, until 
 		var origin []byte
 		key := string(r.Key)
 		if _, err := fmt.Sscanf(key, replayedKey, &at.log, &at.offset, &origin); err == nil && len(origin) == 16 {
-			m := mark{at: at, origin: [16]byte(origin), written: r.Timestamp}
-			_ = json.Unmarshal(r.Value, &m) // the key alone says that the letter is not sent again
-			g.settled[at] = m
+			m := mark{Entry: replayed.Decode(r.Value), at: at, origin: [16]byte(origin), written: r.Timestamp}
+			of, _ := m.Copy()
+			g.newest = max(g.newest, of.At)
+			if !m.IsInherited {
+				g.settled[at] = m
+			}
 		} else if _, err := fmt.Sscanf(key, resetKey, &at.log, &at.offset); err == nil {
 			g.resets[at.log] = max(g.resets[at.log], at.offset)
 		} else {
@@ -130,6 +132,15 @@ func (x Replays) TimeOf(in changelog.Range, offset int64) (at time.Time, ok bool
 	return time.UnixMilli(m.written), isSettled && !m.IsDismissed
 }
 
+// IsRepeated reports whether a recomputation repeats the replay of the letter at an offset.
+func (x Replays) IsRepeated(in changelog.Range, offset int64) bool {
+	if x.ledger == nil {
+		return false
+	}
+	m := x.ledger.settled[position{logOf(in), offset}]
+	return m.IsRepeated()
+}
+
 // writer is the only writer of an application's ledger: a new one fences the one before.
 type writer struct {
 	*kgo.Client
@@ -166,46 +177,47 @@ func (w *writer) entry(format string, args ...any) *kgo.Record {
 	return &kgo.Record{Topic: w.ledger.Name, Key: fmt.Appendf(nil, format, args...), Value: []byte("{}")}
 }
 
-// settle returns the entry of a letter.
-func (w *writer) settle(l *Letter, isDismissed, hasTopology bool) *kgo.Record {
+// settle returns the record with the entry of a letter.
+func (w *writer) settle(l *Letter, e replayed.Entry) *kgo.Record {
 	r := w.entry(replayedKey, l.at.log, l.at.offset, l.origin())
-	m := mark{Node: l.scope, HasEntered: !isDismissed && l.reentry != "", IsDismissed: isDismissed,
-		CoversNodes: isDismissed && !hasTopology}
-	if !isDismissed && l.copyOf != nil {
-		m.Reading = &l.copyOf.Reading
-		if !l.isFutile { // else only the original has a chance to count
-			m.Replaces = string(l.copyOf.Bytes())
-		}
-	}
-	r.Value, _ = json.Marshal(m) // it cannot fail: parse has made the node's name valid UTF-8
+	r.Value = e.Encode() // parse has made the node's name valid UTF-8
 	return r
 }
 
-// commit writes records in one transaction. After an error the writer must not be used again: it
-// may have been fenced, and the ledger may have changed.
-func (w *writer) commit(ctx context.Context, records []*kgo.Record) error {
-	if len(records) == 0 {
-		return nil
-	}
+// commit writes copies and then entries in one transaction. entries can see the offsets of the
+// copies. After an error the writer must not be used again: it may have been fenced, and the ledger
+// may have changed.
+func (w *writer) commit(ctx context.Context, copies []*kgo.Record, entries func() []*kgo.Record) error {
 	ctx, cancel := context.WithTimeout(ctx, commitWithin)
 	defer cancel()
 	defer context.AfterFunc(ctx, w.Close)() // records that were sent once ignore their context
 	if err := w.BeginTransaction(); err != nil {
 		return w.explain(err)
 	}
+	err := w.write(ctx, copies)
+	if err == nil {
+		err = w.write(ctx, entries())
+	}
+	if err != nil {
+		_ = w.EndTransaction(ctx, kgo.TryAbort) // else its timeout ends it
+		return w.explain(err)
+	}
+	return w.explain(w.EndTransaction(ctx, kgo.TryCommit))
+}
+
+func (w *writer) write(ctx context.Context, records []*kgo.Record) error {
 	for _, sent := range w.batches.ProduceSync(ctx, w.Client, records) {
 		if r := sent.Record; sent.Err != nil {
-			_ = w.EndTransaction(ctx, kgo.TryAbort) // else its timeout ends it
 			what := "a record"
 			for _, h := range r.Headers {
 				if h.Key == ReplayHeader {
 					what = "letter " + string(h.Value)
 				}
 			}
-			return w.explain(fmt.Errorf("write %s to %s/%d: %w", what, r.Topic, r.Partition, cmp.Or(ctx.Err(), sent.Err)))
+			return fmt.Errorf("write %s to %s/%d: %w", what, r.Topic, r.Partition, cmp.Or(ctx.Err(), sent.Err))
 		}
 	}
-	return w.explain(w.EndTransaction(ctx, kgo.TryCommit))
+	return nil
 }
 
 func (w *writer) explain(err error) error {
@@ -245,7 +257,7 @@ func Retire(ctx context.Context, c *admin.Client) error {
 	for _, r := range ranges {
 		entries = append(entries, w.entry(resetKey, logOf(r), r.End))
 	}
-	return w.commit(ctx, entries)
+	return w.commit(ctx, nil, func() []*kgo.Record { return entries })
 }
 
 // letterRanges leaves out the topics that do not exist.

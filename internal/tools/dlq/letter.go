@@ -79,7 +79,7 @@ type Letter struct {
 	needsByKey    bool   // its key has another partition now, if the topic has grown
 	isCounted     bool   // a backfill has counted its record
 	isUnchecked   bool   // a table that it joins was too long to read
-	isFutile      bool   // its copy is sure to be dropped
+	isFutile      bool   // its copy is sure to be dropped, wherever it goes in the log
 	isBeforeReset bool   // or before a restore with --replace
 	course        `json:"-"`
 	keptFacts     `json:"-"`
@@ -90,8 +90,10 @@ type course struct {
 	to      int32  // the partition
 	scope   string // the only node that the letter is about; empty if it is about the whole record
 	reentry string // the value of current.ReentryHeader, if it gets one
-	// copyOf is the value of current.CopyHeader; nil if tasks cannot be told to skip the copy.
-	copyOf *current.Copy
+	// copyOf is nil if other passes cannot match the copy with its original.
+	copyOf      *current.Copy
+	deferral    *current.Deferral // nil unless the source is a repartition topic
+	isCompacted bool              // the source
 }
 
 // position is where a letter lies. It has the topic's id, because a new topic reuses the offsets.
@@ -175,8 +177,8 @@ func (l *Letter) original() *kgo.Record {
 		}
 	}
 	r.Headers = append(r.Headers, kgo.RecordHeader{Key: ReplayHeader, Value: []byte(l.ID)})
-	if l.copyOf != nil {
-		r.Headers = append(r.Headers, kgo.RecordHeader{Key: current.CopyHeader, Value: l.copyOf.Bytes()})
+	if of := l.copyHeader(); of != nil {
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: current.CopyHeader, Value: of})
 	}
 	if l.reentry != "" {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: current.ReentryHeader, Value: []byte(l.reentry)})

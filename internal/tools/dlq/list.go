@@ -308,13 +308,13 @@ func (s *scanner) stateOf(l *Letter, g *ledger, seen map[identity]bool) string {
 	isMisplaced := s.place(l, id.isBeforeReset, s.ByKey)
 	counted := s.warnOfBackfills(l, r, id.isBeforeReset)
 	l.isCounted = counted == backfilled.Yes
-	s.nameOriginal(l)
+	l.isFutile = isDropped || l.Reason == string(processor.Expired)
+	s.nameOriginal(l, r, g)
 	rows := asThen
 	if counted == backfilled.No && !isDropped {
 		rows = s.warnOfRows(l, r)
 	}
 	isDropped, l.isUnchecked = isDropped || rows == stillMissing, rows == unchecked
-	l.isFutile = isDropped || l.Reason == string(processor.Expired)
 	isReadAgain, isReplayedElsewhere := s.warnIfReadAgain(l), s.warnOfReplayers(l)
 	// --state before-reset only says that the record is not read again. It does not accept these.
 	hasOwnRisk := isMisplaced || counted != backfilled.No || rows == changed || isReadAgain || isReplayedElsewhere

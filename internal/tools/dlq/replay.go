@@ -7,6 +7,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/replayed"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -66,16 +67,30 @@ func (x *Listing) settle(ctx context.Context, dismisses bool) (sent int, err err
 	if err != nil {
 		return 0, err
 	}
-	var batch []*kgo.Record // each letter, and its entry
-	size, letters := 0, 0
+	var letters []*Letter
+	var copies []*kgo.Record
+	size := 0
 	sorted, err := findSorted(ctx, c)
 	if err != nil {
 		return 0, err
 	}
+	entriesOfLetters := func() (all []*kgo.Record) {
+		for i, l := range letters {
+			e := replayed.Entry{Node: l.scope, IsDismissed: true, CoversNodes: !c.HasTopology()}
+			if !dismisses {
+				e = l.replayEntry(copies[i].Offset)
+			}
+			all = append(all, w.settle(l, e))
+		}
+		return all
+	}
 	flush := func() error {
-		err := w.commit(ctx, batch)
+		if len(letters) == 0 {
+			return nil
+		}
+		err := w.commit(ctx, copies, entriesOfLetters)
 		if err == nil {
-			sent, batch, size, letters = sent+letters, nil, 0, 0
+			sent, letters, copies, size = sent+len(letters), nil, nil, 0
 		}
 		return err
 	}
@@ -84,10 +99,11 @@ func (x *Listing) settle(ctx context.Context, dismisses bool) (sent int, err err
 			return nil
 		}
 		if !dismisses {
-			batch, size = append(batch, sorted.stamped(l.original())), size+len(l.record.Key)+len(l.record.Value)
+			copies = append(copies, sorted.stamped(l.original()))
 		}
-		batch = append(batch, w.settle(l, dismisses, c.HasTopology()))
-		if letters++; size < batchBytes && letters < batchLetters {
+		l.record.Key, l.record.Value = slices.Clone(l.record.Key), slices.Clone(l.record.Value) // its entry comes later
+		letters, size = append(letters, l), size+len(l.record.Key)+len(l.record.Value)
+		if size < batchBytes && len(letters) < batchLetters {
 			return nil
 		}
 		return flush()

@@ -62,7 +62,7 @@ func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.
 				}
 			case isOld || !isInput(l.topic) || !isHeld && !reads(l.topic, l.partition, l.offset):
 			case m.at == l.at:
-				if m.Reading == nil || !reads(l.topic, l.partition, l.offset) {
+				if m.Of == "" || m.CopyOffset == nil && !reads(l.topic, l.partition, l.offset) {
 					doubled = append(doubled, l.Source)
 				}
 			case !isSettled && r.Offset >= now.resets[l.at.log]: // else a reset has held it back

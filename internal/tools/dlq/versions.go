@@ -38,12 +38,19 @@ func versionWarnings(ctx context.Context, c *admin.Client) (all []string) {
 // readReplayers returns the other versions of a dual run by the origins and by the IDs of the
 // letters that they have replayed. It goes by their ledgers, which outlive their groups.
 func readReplayers(ctx context.Context, c *admin.Client) (map[string]string, error) {
-	others, err := c.OtherReplayers(ctx, c.Application)
+	if !graph.IsDual(c.Application) {
+		return nil, nil
+	}
+	topics, err := c.Admin.ListTopics(ctx)
 	if err != nil {
 		return nil, err
 	}
 	replayers := make(map[string]string)
-	for _, app := range others {
+	for _, topic := range topics.Names() {
+		app, isLedger := strings.CutSuffix(topic, cluster.LedgerSuffix)
+		if !isLedger || app == c.Application || graph.DualName(app, "") != graph.DualName(c.Application, "") {
+			continue
+		}
 		entries, err := c.Ledger(app).Range(ctx, cluster.Stable)
 		if err != nil {
 			return nil, err

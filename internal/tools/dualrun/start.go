@@ -8,6 +8,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/replayed"
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -226,6 +227,9 @@ func (p *Start) Restore(ctx context.Context, s *savepoint.Savepoint, o savepoint
 func (p *Start) restore(ctx context.Context, s *savepoint.Savepoint, o savepoint.RestoreOptions) error {
 	r := p.r
 	ctx = usertopic.Trial(ctx, p.Application)
+	if err := replayed.HandOver(ctx, r.New.Cluster, r.Old.Application); err != nil { // s may name no application
+		return err
+	}
 	role := pause.Role{Of: r.Old.Application, Starts: make(pause.Offsets), Copied: s.Created, AlwaysCut: true}
 	for name, own := range p.Outputs {
 		var ranges []changelog.Range

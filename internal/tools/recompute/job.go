@@ -39,6 +39,7 @@ type Options struct {
 	Env      engine.Env
 	Memory   int64
 	Start    *savepoint.Savepoint // nil stands for empty state
+	End      *savepoint.Savepoint // if it is not nil, later replays of dead letters are left out
 	Progress func(done, total int64)
 }
 
@@ -75,6 +76,7 @@ type Job struct {
 	topics  map[string]cluster.Settings
 	redated map[string]bool // by output: see findRedated
 	spanned Position        // of the last Span
+	replays replays
 	wall    atomic.Int64
 }
 
@@ -100,6 +102,9 @@ func Open(ctx context.Context, c *admin.Client, o Options) (_ *Job, err error) {
 		return nil, err
 	}
 	if err := j.findRedated(); err != nil {
+		return nil, err
+	}
+	if err := j.readReplays(); err != nil {
 		return nil, err
 	}
 	_, outputs := g.UserTopics()

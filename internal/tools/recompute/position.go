@@ -25,6 +25,7 @@ func (j *Job) PositionAt(at func(topic string, n int32) meta.Committed) (Positio
 	if !hasRun {
 		return nil, CannotTell("application %s has committed no offsets; check --application", j.c.Application)
 	}
+	j.forgetReplayedLosses(p)
 	return p, nil
 }
 

@@ -42,7 +42,7 @@ const (
 	UnknownStart       // of an input with topology.From
 	Restore            // or a dual run
 	GlobalTable        // has only its present rows
-	Replay             // of dead letters
+	Replay             // that the tasks of a run cannot repeat: see replays.go
 	Failure            // of a function, which would have stopped the application
 	FewerRows          // at a join
 	NoLongerAhead      // MaxAhead drops other records than in the application
@@ -135,7 +135,7 @@ func (r *Reach) addInput(in *graph.Input, at Position, span Span) error {
 		if j.Settings(in.Name).MayCompact() {
 			r.add(Compaction, n, "compaction may have removed records of %s", in.Name)
 		}
-		r.add(Replay, n, "%s has replayed dead letters, which count twice if their originals no longer fail", in.Name)
+		r.add(Replay, n, "%s has replayed dead letters that cannot be matched with their originals, as those of 0.7.0", in.Name)
 	}
 	if j.Env.MaxAhead > 0 && !in.ReplacesFutureTimes() || r.lost(at)[reasonAhead] > 0 {
 		r.add(NoLongerAhead, n, "MaxAhead may drop other records now than it has in the application")

@@ -43,6 +43,9 @@ func (j *Job) Replay(pass Pass, use func(*Run) error) (err error) {
 		Loads: make(map[local.Partition]int64)}
 	c.Disk = func() (state.Backend, error) { return scratch.New(j.Dir, j.Memory/8) }
 	c.Env.SkipRecords = append(c.Env.SkipRecords, pass.Skips...)
+	c.Env.Replays = j.Env.Replays.StartingAt(func(topic string, partition int32) int64 {
+		return pass.Span.Ranges[local.Partition{Topic: topic, Number: partition}].From
+	})
 	var recs []engine.Record
 	done, total := int64(0), pass.Span.Size()
 	c.Fetch = func(p local.Partition, left local.Range) (_ []engine.Record, next int64, err error) {

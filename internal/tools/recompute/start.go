@@ -127,8 +127,9 @@ func (j *Job) addStart(c *local.Config, inputs Position) {
 	for p := range inputs {
 		t := j.Saved(j.Start, p.Topic)
 		switch saved := t.Committed(p.Number); {
-		case saved.Meta.Cursor != nil: // the waiting records get other offsets, so the cursor must go
-			saved.Meta.Cursor = nil
+		// The waiting records get other offsets, so the cursor must go. And the run is a pass of its own.
+		case saved.Meta.Cursor != nil || saved.Meta.Source.Readings.AreKnown():
+			saved.Meta.Cursor, saved.Meta.Source.Readings = nil, saved.Meta.Source.Readings.Continued()
 			c.Offsets[p] = local.Offset{Next: saved.Next, Metadata: saved.Meta.Encode()}
 		case saved.Known:
 			c.Offsets[p] = local.Offset{Next: t.Partitions[p.Number].Next, Metadata: t.Partitions[p.Number].Metadata}

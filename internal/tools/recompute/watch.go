@@ -55,13 +55,12 @@ func (r *Reach) watchInputs(pass *Pass) {
 			watchesReplays[c.Topic] = true
 		}
 	}
-	isReplay := func(rec engine.Record) bool {
-		return slices.ContainsFunc(rec.Headers, func(h engine.Header) bool { return h.Key == engine.ReplayHeader })
-	}
 	inner := pass.Fetched
 	pass.Fetched = func(p local.Partition, recs []engine.Record) {
-		if watchesReplays[p.Topic] && slices.ContainsFunc(recs, isReplay) {
-			r.FindReplay(p.Topic)
+		for i := 0; watchesReplays[p.Topic] && i < len(recs); i++ {
+			if r.job.IsUnmatchedCopy(p, &recs[i]) {
+				r.FindReplay(p.Topic)
+			}
 		}
 		if inner != nil {
 			inner(p, recs)
@@ -187,6 +186,12 @@ func (r *Reach) Dropped() map[string]map[string]int64 {
 // have advanced to the position.
 func (r *Reach) Conclude(run *Run, at Position) {
 	lost := r.lost(at)
+	for _, topic := range r.job.LackedCopies() {
+		if n := r.job.Inputs[topic].Node; slices.Contains(r.nodes, n) {
+			r.add(Replay, n, "records were replayed to %s during the run or after its savepoint, or without ordering",
+				topic).find(doubted)
+		}
+	}
 	for _, c := range r.causes {
 		n := c.Node
 		switch c.Kind {

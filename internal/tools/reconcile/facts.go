@@ -4,9 +4,11 @@ import (
 	"context"
 
 	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
@@ -29,6 +31,8 @@ type facts struct {
 	counts    map[string]int32        // their partitions
 	compacted map[string]bool         // whether they may be compacted
 	atStart   recompute.Position      // their offsets in Options.Start
+	// isUnmatchedCopy is that of recompute.Job.
+	isUnmatchedCopy func(local.Partition, *engine.Record) bool
 
 	reset     *control.Reset // may be nil
 	heir      string         // who has got the outputs from the application

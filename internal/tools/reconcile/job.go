@@ -125,7 +125,7 @@ type job struct {
 
 func withJob(ctx context.Context, c *admin.Client, o Options, m mode, f func(*job) error) error {
 	source, err := recompute.Open(ctx, c, recompute.Options{Env: o.Env, Memory: o.Memory, Start: o.Start,
-		Progress: o.Progress})
+		End: o.End, Progress: o.Progress})
 	if err != nil {
 		return err
 	}
@@ -136,6 +136,7 @@ func withJob(ctx context.Context, c *admin.Client, o Options, m mode, f func(*jo
 	o.Env = source.Env
 	j := &job{facts: newFacts(ctx, source.Graph, o, m), ctx: ctx, c: c, source: source, dir: source.Dir,
 		written: make(map[string]bool)}
+	j.isUnmatchedCopy = source.IsUnmatchedCopy
 	source.Env.Partitions = j.partitions
 	for topic := range j.inputs {
 		j.counts[topic], j.compacted[topic] = c.Topics.Count(topic), source.Settings(topic).MayCompact()

@@ -55,7 +55,7 @@ var (
 		text: "the application skips <record>, which the input does not show",
 		help: useStart})
 	replayedInput = define(kind{name: "replayed_input", in: withLog, isOfLetters: true,
-		text:   "<topic> has replayed dead letters, whose originals may pass now",
+		text:   "<topic> has replayed dead letters that cannot be matched with their originals",
 		remedy: useSavepoint})
 	replayedInside = define(kind{name: "replayed_inside", in: withLog, isOfLetters: true,
 		text:   "dead letters of <node> may have been replayed, which the input does not show",

@@ -63,17 +63,23 @@ func (f *facts) letterTopics() []string {
 
 // readLetters shows the application's dead letters to a witness.
 func (j *job) readLetters(w *witness) error {
+	for _, topic := range j.source.LackedCopies() {
+		w.doubtLetter(letter{node: w.inputs[topic].Node.Name, topic: topic}, replayedInside)
+	}
 	ranges, err := j.c.Ranges(j.ctx, cluster.Written, j.letterTopics()...)
 	if err != nil || len(ranges) == 0 {
 		return err
 	}
-	mayBeReplayed := j.readReplays()
+	replays, mayBeReplayed := j.readReplays()
 	for _, r := range ranges {
 		period := r
 		j.between(&period)
 		err := j.c.Read(j.ctx, r, func(rec changelog.Record) error {
 			headers := recompute.HeadersOf(&rec)
 			isInPeriod := period.From <= rec.Offset && rec.Offset < period.End
+			if replays.IsRepeated(r, rec.Offset) {
+				return nil
+			}
 			if isInPeriod {
 				w.countLetter(rec.Key, headers, -1)
 			}
@@ -93,14 +99,14 @@ func (j *job) readLetters(w *witness) error {
 	return nil
 }
 
-// readReplays returns a function that tells whether a letter may have been replayed since the
+// readReplays also returns a function that tells whether a letter may have been replayed since the
 // start. The savepoint has an earlier copy: in its rows, or among its unread records.
-func (j *job) readReplays() func(in changelog.Range, offset int64) bool {
+func (j *job) readReplays() (dlq.Replays, func(in changelog.Range, offset int64) bool) {
 	replays, err := dlq.ReadReplays(j.ctx, j.c)
 	if err != nil { // a comparison needs no right to read them
-		return func(changelog.Range, int64) bool { return true }
+		return dlq.Replays{}, func(changelog.Range, int64) bool { return true }
 	}
-	return func(in changelog.Range, offset int64) bool {
+	return replays, func(in changelog.Range, offset int64) bool {
 		at, isReplayed := replays.TimeOf(in, offset)
 		isBeforeStart := j.Start != nil && at.Before(j.Start.Created)
 		return isReplayed && !isBeforeStart

@@ -152,7 +152,7 @@ func (w *witness) fetched(p local.Partition, recs []engine.Record) {
 	if before, ok := w.oldest[p.Topic]; !ok || oldest < before {
 		w.oldest[p.Topic] = oldest
 	}
-	w.doubtReplays(p.Topic, recs)
+	w.doubtReplays(p, recs)
 	for i := 0; t != nil && i < len(recs); i++ {
 		r := &recs[i]
 		if t.newest = max(t.newest, r.Time); t.values == nil {
@@ -191,11 +191,12 @@ func (w *witness) changed(d *state.Decl, key, value []byte, at int64) {
 	}
 }
 
-// doubtReplays finds the copies that `dlq replay` has sent. The settings may no longer name the
-// topic of their letters.
-func (w *witness) doubtReplays(topic string, recs []engine.Record) {
+// doubtReplays finds the copies from `dlq replay` that the recomputation cannot match with their
+// originals. The settings may no longer name the topic of their letters.
+func (w *witness) doubtReplays(p local.Partition, recs []engine.Record) {
+	topic := p.Topic
 	for i, in := 0, w.inputs[topic]; in != nil && i < len(recs); i++ {
-		if slices.ContainsFunc(recs[i].Headers, func(h engine.Header) bool { return h.Key == engine.ReplayHeader }) {
+		if w.isUnmatchedCopy(p, &recs[i]) {
 			d := w.raise(replayedInput, in.Node, topic)
 			w.doubtKey(d, topic, recs[i].Key, -1)
 			w.trail.add(in, topic, recs[i].Key, recs[i].Value)

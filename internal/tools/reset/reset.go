@@ -31,6 +31,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster/replayed"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
@@ -411,7 +412,8 @@ func (p *Plan) lock(ctx context.Context, m *solo.Member) error {
 
 func (p *Plan) deleteAll(ctx context.Context, m *solo.Member) error {
 	retire := func(ctx context.Context) error { return dlq.Retire(ctx, p.c) }
-	for _, step := range []func(context.Context) error{m.Confirm, retire, m.Confirm, p.clearJournal} {
+	handOver := func(ctx context.Context) error { return replayed.HandOver(ctx, p.c.Cluster, p.c.Application) }
+	for _, step := range []func(context.Context) error{m.Confirm, retire, m.Confirm, p.clearJournal, handOver} {
 		if err := step(ctx); err != nil {
 			return err
 		}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/cluster/replayed"
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -75,7 +76,8 @@ func (p *Plan) Execute(ctx context.Context) (err error) {
 		}
 	}()
 	steps := []func(context.Context) error{
-		x.deleteOld, x.lock, x.deleteTopics, x.createTopics, x.lock, x.deleteUndecided, x.fill, x.copyJournal, x.unlock,
+		x.deleteOld, x.lock, x.deleteTopics, x.createTopics, x.lock, x.deleteUndecided, x.fill, x.copyJournal,
+		x.handOverReplays, x.unlock,
 	}
 	remedy := "the restore has been run again, or `reset`"
 	if p.o.Old != nil { // checkTarget refuses a plain restore then
@@ -326,6 +328,11 @@ func (x *restore) target(in *Position, partition int32) meta.Restore {
 		Next: next, End: x.ranges[in.Topic][partition].End, KeepsOffsets: keepsOffsets, IsNew: isNew,
 		ForgetsPlaces: in.Input.IsInternal() || goesBack || in.Partitions%max(in.Was, 1) != 0,
 		Stamp:         x.stamp, Now: time.Now().UnixMilli()}
+}
+
+// handOverReplays lets the restored application repeat the replays of the saved one.
+func (x *restore) handOverReplays(ctx context.Context) error {
+	return replayed.HandOver(ctx, x.to, cmp.Or(x.Savepoint.Application, x.Application))
 }
 
 // unlock commits the true offsets.

@@ -33,7 +33,7 @@ Missing history:
 
   The command refuses if retention or compaction has shortened the input of a total or a processor,
   or of all windows of a store. It also refuses after a restore or the start of a dual run, and for
-  replayed dead letters and past records that now fail, pass MaxAhead or find no row to join. Give
+  replays of 0.7.0, and past records that now fail, pass MaxAhead or find no row to join. Give
   --start a savepoint that covers the gap. A dry run reads too little to find all of these, and says
   "Not checked yet". --execute checks them before it replaces anything.
 
@@ -45,8 +45,8 @@ Missing history:
   It refuses a join with a global table, which has only its present rows. No savepoint helps
   there, but you can accept today's rows with --allow-missing-history.
 
-  After "dlq replay", the input has a record twice, so the savepoint must be from after the replay.
-  In turn, "dlq replay" holds back the dead letters that a backfill has counted. Dismiss those.
+  A record that "dlq replay" has sent counts once. If 0.7.0 has sent it, start from a later
+  savepoint. "dlq replay" holds back the dead letters that a backfill has counted. Dismiss those.
 
   --allow-missing-history overrides these refusals. Totals then lose the removed records, and Since
   in the store's health says where they begin. Windows whose history only may be missing are

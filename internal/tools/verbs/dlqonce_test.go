@@ -296,45 +296,6 @@ func TestDLQReplaysARecordWhoseRowHasCome(t *testing.T) {
 	})
 }
 
-func TestOrderThatHadNoRowIsBilledOnceAfterEachRebuild(t *testing.T) {
-	t.Parallel()
-	savepointWorld(t, map[string]int32{"in": 1, "prices": 1, "out": 1}, func(w *apptest.World) {
-		declare := func() *topology.Builder {
-			b := topology.New()
-			prices := b.Table("prices", tallyTopic("prices").TimedByTimestamp(), store.FiniteKeys(9))
-			b.Stream(tallyTopic("in").TimedByTimestamp()).JoinTable(prices, func(_, price string) string { return price }).
-				GroupByKey().Reduce("bills", store.FiniteKeys(9), func(x, y string) string { return x + "+" + y }).
-				To(tallyTopic("out"))
-			return b
-		}
-		b := binaryOf(w, "shop", declare)
-		dlqRun(w, b)
-		before := b.savepoint()
-		replay := []string{"dlq", "replay", "--reason", "no_row", "--execute"}
-		b.whileRunning(func() {
-			sendSlowly(w, "in", "tea=1")
-			sendSlowly(w, "prices", "tea=200")
-			b.ok(replay...).says("sent: 1.")
-			outHas(w, "200")
-		})
-		want := "200"
-		for _, rebuild := range [][]string{{"savepoint", "restore", before, "--replace"}, {"reset"}} {
-			b.ok(append(rebuild, "--execute")...).lacks("--skip")
-			b.whileRunning(func() {
-				w.Wait(15 * time.Second)
-				want += " 200"
-				outHas(w, want)
-				b.ok(replay...).says("sent: 0.")
-			})
-		}
-		b.ok("dualrun", "start", "v2", "--from=earliest", "--execute")
-		dlqRun(w, binaryOf(w, dualrunName, declare))
-		if all := w.Read(dualrunName + "-out-trial-topic"); len(all) != 1 || string(all[0].Value) != "200" {
-			t.Errorf("the dual run has %d bills, want one of 200", len(all))
-		}
-	})
-}
-
 func TestReplayedRecordCountsThoughItsOriginalWouldFailAgain(t *testing.T) {
 	withRefunds(t, func(s *refunds) {
 		before := s.savepoint()

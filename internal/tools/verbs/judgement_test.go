@@ -132,7 +132,7 @@ func TestReconcileComparesTheSlotsOfAKeyAsASet(t *testing.T) {
 	})
 }
 
-func TestReconcileExcusesAReplayInARanking(t *testing.T) {
+func TestReconcileCountsAReplayOnceInARanking(t *testing.T) {
 	heldWorld(t, map[string]int32{"in": 1, "out": 1, "letters": 1}, func(w heldShop) {
 		top := func(refused string) declaration {
 			return func(b *topology.Builder) migrateStream {
@@ -148,7 +148,7 @@ func TestReconcileExcusesAReplayInARanking(t *testing.T) {
 		}
 		w.processes(top("7"), w.record("in", 0, "k", "5"), w.record("in", 1, "k", "7"), w.record("in", 2, "other", "1"))
 		migrateBinary(w.World, "shop", top("")).ok("dlq", "replay", "--execute")
-		w.processes(top("")).exits(verbs.CannotTell, "reconcile", "--store=top", "-o", "json").finds("store top k unknown")
+		w.processes(top("")).ok("reconcile", "--store=top").says("store top equal")
 	})
 }
 

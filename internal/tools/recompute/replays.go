@@ -1,0 +1,145 @@
+package recompute
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/replayed"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/readers"
+)
+
+// A recomputation is a pass that begins after all replays so far, so its tasks repeat them as those
+// of a reset would. This file also finds the replays that they cannot repeat.
+
+// replays is what a Job has read of the ledger.
+type replays struct {
+	repeated []*replayed.Replay
+	isDenied bool // a recomputation needs no right to read it
+}
+
+// readReplays sets Env.Replays.
+func (j *Job) readReplays() error {
+	all := current.NewReplays(j.c.Topics.ID)
+	err := j.readLedger(func(r *replayed.Replay) {
+		r.AddTo(all)
+		if r.IsRepeated() {
+			j.replays.repeated = append(j.replays.repeated, r)
+		}
+	})
+	j.Env.Replays, j.replays.isDenied = all, cluster.IsDenied(err)
+	if j.replays.isDenied {
+		return nil
+	}
+	return err
+}
+
+func (j *Job) readLedger(visit func(*replayed.Replay)) error {
+	until := int64(math.MaxInt64)
+	if j.End != nil {
+		until = j.End.Created.UnixMilli()
+	}
+	return replayed.Read(j.ctx, j.c.Cluster, until, visit)
+}
+
+// Replaces reports whether a run takes the copy of a record of a user's topic in its place.
+func (j *Job) Replaces(p local.Partition, offset int64) bool {
+	_, ok := j.Env.Replays.In(p.Topic, p.Number)[offset]
+	return ok
+}
+
+// IsUnmatchedCopy reports whether a record of a user's topic is a replayed one that a run may count
+// twice, or not at all. It must follow Span.
+func (j *Job) IsUnmatchedCopy(p local.Partition, r *engine.Record) bool {
+	header := func(key string) (value string, ok bool) {
+		i := slices.IndexFunc(r.Headers, func(h engine.Header) bool { return h.Key == key })
+		if i < 0 {
+			return "", false
+		}
+		return string(r.Headers[i].Value), true
+	}
+	letter, isReplayed := header(engine.ReplayHeader)
+	if !isReplayed {
+		return false
+	}
+	of, isMatched := readers.CopyOf(r)
+	if !isMatched { // results keep the header, so it may be from an application upstream
+		isKept := strings.Contains(letter, graph.DroppedTopic("")+"/")
+		return !isKept || strings.HasPrefix(letter, graph.DroppedTopic(j.c.Application)+"/")
+	}
+	_, entersAtNode := header(current.ReentryHeader)
+	isOwn := j.spanned[p].Meta.Source.Readings.Of(of.Offset) == of.Reading
+	isUnknown := j.replays.isDenied || isOwn && of.At > j.Env.Replays.Newest()
+	// The savepoint has the original's id, so a deduplication would drop the copy.
+	return isUnknown || entersAtNode && j.Start != nil && of.Offset < j.StartOf(p)
+}
+
+// LackedCopies returns the repartition topics to which records were replayed that a run does not
+// count. Call it after the run: it reads the ledger again.
+func (j *Job) LackedCopies() (topics []string) {
+	note := func(r *replayed.Replay) {
+		if r.Deferral == nil {
+			return
+		}
+		topic := j.c.Application + r.Deferral.Topic
+		isLacked := r.Original.At > j.Env.Replays.Newest() || !j.Graph.IsOrdered
+		if j.Start != nil {
+			start := j.Start.Created.UnixMilli()
+			isLacked = r.Original.At > start && (isLacked || r.Deferral.Time <= start)
+		}
+		if isLacked && j.Inputs[topic] != nil && !slices.Contains(topics, topic) {
+			topics = append(topics, topic)
+		}
+	}
+	if err := j.readLedger(note); err != nil { // what was read at first still holds
+		for _, r := range j.replays.repeated {
+			note(r)
+		}
+	}
+	return topics
+}
+
+// forgetReplayedLosses takes the records that a run does not lose, since it repeats their replays,
+// out of the application's totals.
+func (j *Job) forgetReplayedLosses(at Position) {
+	type loss struct {
+		sub       *graph.Sub
+		partition int32
+	}
+	counts := make(map[loss]map[string]int64)
+	for _, r := range j.replays.repeated {
+		of, in := r.Original, j.Inputs[r.Original.Topic]
+		if in == nil || !j.Env.Replays.IsOfPresentTopic(of) {
+			continue
+		}
+		pass := at[local.Partition{Topic: of.Topic, Number: of.Partition}].Meta.Source.Readings.Present
+		if !in.Repartition && pass.ID != meta.Some(of.Reading) { // the totals have begun again since
+			continue
+		}
+		if in.SortedBy != nil {
+			in = in.SortedBy
+		}
+		task := loss{j.flow.Sub[in.Node], of.Partition}
+		if counts[task] == nil {
+			counts[task] = make(map[string]int64)
+		}
+		counts[task][r.Reason]++
+	}
+	for p, c := range at {
+		for reason, count := range counts[loss{j.flow.Sub[j.Inputs[p.Topic].Node], p.Number}] {
+			if total, ok := c.Meta.Lost[reason]; ok {
+				total.Records = max(total.Records-count, 0)
+				c.Meta.Lost = maps.Clone(c.Meta.Lost)
+				c.Meta.Lost[reason] = total
+				at[p] = c
+			}
+		}
+	}
+}
