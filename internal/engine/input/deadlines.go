@@ -157,7 +157,8 @@ func (qs *Queues) newestOf(sources []*graph.Node) int64 {
 // is new and has no place yet, so the stream time of the task stands in for it. Otherwise a slow
 // row that comes before its first record would go unreported.
 func (q *queue) noteRestore(m *meta.Meta) {
-	if q.in.Repartition && q.source.Time < 0 && m.RestoredAt() > 0 {
+	isRestored := m.RestoredAt() > 0 || m.RecomputedAt() > 0
+	if q.in.Repartition && q.source.Time < 0 && isRestored {
 		q.restoredTo = max(m.StreamTime(), 0)
 	}
 }

@@ -38,8 +38,7 @@ func (r *Replay) loadSorted() error {
 			q := queues[partition]
 			rec.Offset = q.task.Inputs().Position(q.input)
 			q.first = rec.Offset + 1
-			q.task.Add(q.input, []engine.Record{*rec}, q.first, -1)
-			return nil
+			return q.add(rec)
 		})
 		if err != nil {
 			return err

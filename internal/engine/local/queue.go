@@ -143,7 +143,7 @@ func (r *Replay) send(to *queue, rec engine.Record, from Origin) {
 }
 
 // deliver gives a record to its task.
-func (r *Replay) deliver(s *sent) {
+func (r *Replay) deliver(s *sent) error {
 	q, t := s.to, s.to.task
 	s.Offset = t.Inputs().Position(q.input)
 	if t.Inputs().Buffered(q.input) == 0 {
@@ -152,8 +152,18 @@ func (r *Replay) deliver(s *sent) {
 		q.origins, q.first = q.origins[done:], q.first+done
 	}
 	q.origins = append(q.origins, s.from)
-	t.Add(q.input, []engine.Record{s.Record}, s.Offset+1, -1)
 	r.wake(t)
+	return q.add(&s.Record)
+}
+
+// add appends a record to a repartition topic.
+func (q *queue) add(rec *engine.Record) (err error) {
+	t := q.task
+	if t.replay.Queued != nil && t.Sub.Inputs[q.input].IsSorted {
+		err = t.replay.Queued(q.Partition, rec, t.Inputs().Next(q.input))
+	}
+	t.Add(q.input, []engine.Record{*rec}, rec.Offset+1, -1)
+	return err
 }
 
 // post delivers the outbox, unless the order makes it wait and there is room.
@@ -161,7 +171,9 @@ func (r *Replay) post() error {
 	o := &r.outbox
 	if r.Order.Rank == nil {
 		for i := range o.list {
-			r.deliver(&o.list[i])
+			if err := r.deliver(&o.list[i]); err != nil {
+				return err
+			}
 		}
 		o.list = o.list[:0]
 	} else if o.bytes > r.Memory/32 && !r.isFlushing {
@@ -180,8 +192,7 @@ func (r *Replay) flush() error {
 		o.list, o.bytes = nil, 0
 		slices.SortStableFunc(batch, func(a, b sent) int { return cmp.Compare(a.to.rank, b.to.rank) })
 		for i := range batch {
-			r.deliver(&batch[i])
-			if err := r.drain(); err != nil {
+			if err := cmp.Or(r.deliver(&batch[i]), r.drain()); err != nil {
 				return err
 			}
 		}

@@ -24,6 +24,32 @@ func BackfillStamp(d *state.Decl, offsets []Committed) (stamp int64) {
 	return stamp
 }
 
+// RecomputedAt returns the stamp of the last `backfill --all`; 0 if there was none. It is the
+// BackfillClock without a store, since a task may have none.
+func (m *Meta) RecomputedAt() int64 { return m.Clocks[BackfillClock(new(state.Decl))] }
+
+// InPlaceOf returns the metadata of a recomputation for a savepoint that replaces all state. It
+// gets from that of the application what no recomputation can know.
+func (m Meta) InPlaceOf(live Meta, next, stamp int64, stores []*state.Decl) Meta {
+	m.Clocks, m.Lost = maps.Clone(m.Clocks), maps.Clone(m.Lost)
+	readings := m.Source.Readings // they say which copies of replayed records are still to be taken
+	m.Source, m.Chosen, m.Wrong = live.Source, live.Chosen, nil
+	m.Source.Offset, m.Source.Readings = Some(next), readings
+	if redated, ok := live.Lost[Redated]; ok { // the outputs keep those times
+		if m.Lost == nil {
+			m.Lost = make(map[string]Lost)
+		}
+		m.Lost[Redated] = redated
+	}
+	m.SetClock(BackfillClock(new(state.Decl)), stamp)
+	for _, d := range stores {
+		if m.Part(NameHash(d.Full())) != nil {
+			m.SetClock(BackfillClock(d), stamp)
+		}
+	}
+	return m
+}
+
 // Backfill describes what a backfill has replaced in a task.
 type Backfill struct {
 	Stamp  int64 // for BackfillClock

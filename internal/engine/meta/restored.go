@@ -26,6 +26,8 @@ type Restore struct {
 
 	Stamp int64 // for Command.Restore
 	Now   int64 // the wall clock, in ms
+	// IsRepair is set if the state is a recomputation up to the offsets that the application had.
+	IsRepair bool
 }
 
 // rule is what a restore does with a number.
@@ -47,9 +49,14 @@ var (
 		}
 		return was
 	}}
-	newOffset  = rule{"sets the new offset", func(_ Number, _ int64, to *Restore) Number { return Some(to.Next) }}
-	newStamp   = rule{"sets its stamp", func(_ Number, _ int64, to *Restore) Number { return Some(to.Stamp) }}
-	newTime    = rule{"sets the wall clock", func(_ Number, _ int64, to *Restore) Number { return Some(to.Now) }}
+	newOffset = rule{"sets the new offset", func(_ Number, _ int64, to *Restore) Number { return Some(to.Next) }}
+	newStamp  = rule{"sets its stamp", func(_ Number, _ int64, to *Restore) Number { return Some(to.Stamp) }}
+	newTime   = rule{"sets the wall clock, except after `backfill --all`", func(was Number, _ int64, to *Restore) Number {
+		if to.IsRepair {
+			return was
+		}
+		return Some(to.Now)
+	}}
 	newTopicID = rule{"sets that of the new match", func(was Number, _ int64, to *Restore) Number {
 		if to.Input.IsMatch() {
 			return Some(ShortID(to.Input.Match.ID))

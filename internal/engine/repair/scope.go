@@ -69,7 +69,7 @@ func (s *Scope) operatorObstacle(ends []*graph.Node) string {
 		case n.IsProcessor: // it only runs again, and the command checks its timers and state
 			continue
 		case n.Holds == graph.UntilAnswer:
-			why = "calls a service, whose past responses are not known"
+			why = callsService
 		case n.Order == graph.ClockOrder:
 			why = "buffers records, and timing decides which"
 		case s.mayMissExpiry(n):
@@ -77,7 +77,7 @@ func (s *Scope) operatorObstacle(ends []*graph.Node) string {
 		case n.Foreign != nil && isDownstream:
 			why = "is part of a foreign-key join"
 		case in != nil && (in.Pattern != nil || in.IsMatch()):
-			why = "reads a pattern, whose past topics are not known"
+			why = readsPattern
 		default:
 			continue
 		}

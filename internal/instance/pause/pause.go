@@ -75,7 +75,8 @@ type Request struct {
 	Backfill int64 `json:",omitzero"`
 	// AwaitsAll keeps a pause without offsets draining while records wait for MaxIdle. 0.6.0
 	// ignores it, and leaves them in their topics.
-	AwaitsAll bool `json:",omitzero"`
+	AwaitsAll bool    `json:",omitzero"`
+	Repair    *Repair `json:",omitzero"` // set in the pause that `backfill --all` leaves
 	// Within, unless it is 0, is how long a lease without offsets may take to hold.
 	Within time.Duration `json:"-"`
 

@@ -41,6 +41,7 @@ type world struct {
 	*apptest.World
 	job       job
 	isOrdered bool
+	delay     time.Duration // of an ordered topology
 	maxAhead  time.Duration
 	running   []*apptest.Instance // of app
 	random    *rand.Rand
@@ -63,7 +64,7 @@ func inWorld(t *testing.T, name string, j job, body func(w *world)) {
 func (w *world) builder(app string, isOld bool) *topology.Builder {
 	b := topology.NewUnordered()
 	if w.isOrdered {
-		b = topology.NewStrict(0)
+		b = topology.NewStrict(w.delay)
 	}
 	b.DefaultJSON()
 	w.job(build{b, app, isOld})

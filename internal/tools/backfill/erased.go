@@ -62,11 +62,14 @@ func (p *Plan) readJournal(ctx context.Context) error {
 		c.stores = filter(p.scope.stores, func(s *store) bool {
 			// A store that was added after the erasure has no entry of its own.
 			isSibling := erasesKey && s.isReplaced && !s.followsTable() && p.scope.shareKeys(nodes, s.nodes)
-			return !s.Layout.IsInternal && !s.isOfProcessor && (s.Name == e.Store || isSibling)
+			return s.isTable() && (s.Name == e.Store || isSibling)
 		})
 		if erasesKey || overlap(nodes, p.scope.upstream) {
 			p.Corrections = append(p.Corrections, c)
 		}
+	}
+	if p.o.All {
+		return cmp.Or(err, p.checkErasures())
 	}
 	return cmp.Or(err, p.checkProcessorCorrections())
 }

@@ -39,8 +39,10 @@ type execution struct {
 	isSaved bool
 
 	failures backfilled.Failures // of the recomputation
+	tails    *tails              // for Options.All
 
 	// These belong to one attempt.
+	saved    *savepoint.Writer // for Options.All
 	stamp    int64
 	lease    *pause.Lease
 	pausedAt time.Time
@@ -67,17 +69,27 @@ func (p *Plan) Execute(ctx context.Context) error {
 		return err
 	}
 	txn.Close(ctx)
-	err = cmp.Or(x.pauses.Prepare(ctx), x.ledger.readStart(ctx))
-	if err != nil {
+	if err := x.pauses.Prepare(ctx); err != nil {
 		return err
 	}
-	pass := recompute.Pass{Span: p.span, Order: p.job.Live(), Hooks: x.ledger.hooks()}
+	return x.recompute(ctx, func() error { return x.execute(ctx) })
+}
+
+// recompute opens the recomputation, and calls use.
+func (x *execution) recompute(ctx context.Context, use func() error) error {
+	if err := x.ledger.readStart(ctx); err != nil {
+		return err
+	}
+	pass := recompute.Pass{Span: x.span, Order: x.job.Live(), Hooks: x.ledger.hooks()}
 	pass.Order.FreesNewClocks = true
-	p.reach.Watch(&pass)
+	x.reach.Watch(&pass)
 	x.watchFailures(&pass.Hooks)
-	return p.job.Replay(pass, func(run *recompute.Run) error {
+	if x.o.All {
+		x.watchTails(&pass.Hooks)
+	}
+	return x.job.Replay(pass, func(run *recompute.Run) error {
 		x.run = run
-		return x.execute(ctx)
+		return use()
 	})
 }
 
@@ -156,9 +168,16 @@ func (x *execution) awaitTasks(ctx context.Context) error {
 }
 
 // attempt pauses the application, replaces the stores, and resumes.
-func (x *execution) attempt(ctx context.Context) error {
+func (x *execution) attempt(ctx context.Context) (err error) {
 	x.lease = nil
-	err := x.pauseAndSave(ctx)
+	if x.o.All {
+		x.saved, err = savepoint.NewWriter(ctx, x.c, x.o.Recomputed, x.o.MinFreeDisk)
+		if err != nil {
+			return err
+		}
+		defer x.saved.Close()
+	}
+	err = x.pauseAndSave(ctx)
 	if x.lease == nil {
 		return err
 	}
@@ -169,10 +188,10 @@ func (x *execution) attempt(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if resumeErr == nil {
+	if resumeErr == nil && !x.o.All {
 		resumeErr = x.awaitTasks(ctx)
 	}
-	if resumeErr != nil {
+	if resumeErr != nil && !x.o.All {
 		x.o.Note("The stores are replaced, but not all tasks were seen to reopen; check `status`: %v.", resumeErr)
 	}
 	x.PausedMs = time.Since(x.pausedAt).Milliseconds()
@@ -200,8 +219,12 @@ func (x *execution) pause(ctx context.Context) (err error) {
 	x.o.Note("Pausing %s.", x.c.Application)
 	x.pausedAt, x.hasAwaited = time.Now(), false
 	x.stamp = x.pausedAt.UnixMilli()
+	reason := "it replaces " + strings.Join(x.o.Stores, ", ")
+	if x.o.All {
+		reason = "it recomputes all state"
+	}
 	x.lease, err = x.pauses.Take(ctx, pause.Request{Holder: holder, Backfill: x.stamp, Within: x.o.MaxPause,
-		Reason: "it replaces " + strings.Join(x.o.Stores, ", ")})
+		Reason: reason})
 	if err == nil {
 		err = x.awaitRecords(ctx)
 	}
@@ -270,10 +293,7 @@ func (x *execution) replace(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	x.findUnreadReplays(ctx, at)
-	x.reach.Conclude(x.run, at)
-	x.Dropped = x.reach.Dropped()
-	err = x.judgeHistory(at)
+	err = x.judgeRun(ctx, at)
 	if err != nil {
 		return err
 	}
@@ -289,6 +309,9 @@ func (x *execution) replace(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if x.o.All {
+		return x.finishAll(ctx, at, horizons)
+	}
 	offsets, err := x.newOffsets(ctx, at)
 	if err := cmp.Or(err, x.checkUpstream(ctx, horizons, at), x.checkProcessorStores(ctx, horizons, at)); err != nil {
 		return err
@@ -298,6 +321,14 @@ func (x *execution) replace(ctx context.Context) error {
 		return passing{err}
 	}
 	return nil
+}
+
+// judgeRun is judgeHistory with the causes that show only at the end of a run.
+func (x *execution) judgeRun(ctx context.Context, at recompute.Position) error {
+	x.findUnreadReplays(ctx, at)
+	x.reach.Conclude(x.run, at)
+	x.Dropped = x.reach.Dropped()
+	return x.judgeHistory(at)
 }
 
 // idSuffix has the form of a process and a worker, so instances take an open transaction for that

@@ -1,6 +1,7 @@
 package backfill
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -32,6 +33,9 @@ func (p *Plan) checkHistory(ctx context.Context, at recompute.Position) (err err
 	if err != nil {
 		return err
 	}
+	if p.o.All { // its dry run finds the other causes too
+		return cmp.Or(p.checkWholeHistory(at), recompute.Rebuild{Inputs: inputs, IsInPlace: true}.Check(ctx, p.c, p.o.Consent))
+	}
 	p.nameUnreadReplays(ctx, at)
 	for _, c := range p.reach.Expected() {
 		// Without the flag the others are refused, and the settings give no sign of them.
@@ -54,6 +58,9 @@ func appendNew(all []string, s string) []string {
 
 // judgeHistory refuses for the causes found so far, unless keeping windows or the flag covers them.
 func (p *Plan) judgeHistory(at recompute.Position) error {
+	if p.o.All {
+		return p.checkWholeHistory(at)
+	}
 	if refused := p.keepWindows(at); len(refused) > 0 {
 		return rebuildWith(refused).RefuseLacks("")
 	}

@@ -34,7 +34,7 @@ func newLedger(p *Plan) *ledger {
 	l := &ledger{p: p, next: make(map[local.Partition]int64), lacksStart: make(map[string]bool),
 		want: newSpool(filepath.Join(p.job.Dir, "want"), memory), got: newSpool(filepath.Join(p.job.Dir, "got"), memory)}
 	for _, s := range p.scope.stores {
-		l.topics, l.kinds = append(l.topics, graph.LogTopic(p.c.Application, s.Decl)), append(l.kinds, storeRows)
+		l.topics, l.kinds = append(l.topics, graph.LogTopic(p.c.Application, s.Decl)), append(l.kinds, s.kind())
 	}
 	for _, out := range p.outputs {
 		k := tableRows
@@ -48,6 +48,16 @@ func newLedger(p *Plan) *ledger {
 	return l
 }
 
+func (s *store) kind() kind {
+	switch {
+	case s.Layout.IsAppended:
+		return appended
+	case s.Layout.Form == state.ByVersion:
+		return versions
+	}
+	return storeRows
+}
+
 func (l *ledger) close() {
 	l.want.sorter.Discard()
 	l.got.sorter.Discard()
@@ -58,7 +68,7 @@ func (l *ledger) hooks() (h local.Hooks) {
 	h.Row = func(partition int32, d *state.Decl, key, value []byte, at int64) error {
 		for i, s := range l.p.scope.stores {
 			if s.Decl == d {
-				return l.want.add(i, storeRows, row{partition, engine.Record{Key: key, Value: value, Time: at}})
+				return l.want.add(i, l.kinds[i], row{partition, engine.Record{Key: key, Value: value, Time: at}})
 			}
 		}
 		return nil
@@ -76,12 +86,12 @@ func (l *ledger) hooks() (h local.Hooks) {
 func (l *ledger) readStart(ctx context.Context) (err error) {
 	job := l.p.job
 	for i := 0; job.Start != nil && i < len(l.topics) && err == nil; i++ {
-		if l.kinds[i] != storeRows {
+		if i >= len(l.p.scope.stores) {
 			err = l.readOutputAtStart(ctx, i)
 			continue
 		}
 		err = job.ReadSaved(job.Start, l.topics[i], func(partition int32, key, value []byte, at int64) error {
-			return l.want.add(i, storeRows, row{partition, engine.Record{Key: key, Value: value, Time: at}})
+			return l.want.add(i, l.kinds[i], row{partition, engine.Record{Key: key, Value: value, Time: at}})
 		})
 	}
 	return err
@@ -129,7 +139,7 @@ func (l *ledger) follow(ctx context.Context, end cluster.Bound) error {
 }
 
 func (l *ledger) read(ctx context.Context, to *spool, i int, r changelog.Range) error {
-	if r.From >= r.End {
+	if r.From >= r.End || l.kinds[i] == appended { // no two sides have such a row in common
 		return nil
 	}
 	return l.p.c.Read(ctx, r, func(x changelog.Record) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/repair"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
@@ -18,6 +19,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/dlq"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/reconcile"
+	"github.com/kolkstreams/kolk/internal/tools/replace"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
@@ -25,6 +27,12 @@ import (
 type Options struct {
 	recompute.Options
 	Stores []string
+	// All, in place of Stores, recomputes every task into a savepoint in the directory Recomputed.
+	// Restore is the command that restores it, as the operator would type it.
+	All                 bool
+	Recomputed, Restore string
+	// Tables names the outputs of events of which only the last value of each key counts.
+	Tables []string
 	// SendPast names the outputs that get the events and final results of the past.
 	SendPast      []string
 	SharedOutputs []string
@@ -55,6 +63,9 @@ type Plan struct {
 	Dropped   map[string]map[string]int64 `json:"dropped,omitempty"`
 	Savepoint string                      `json:"savepoint,omitempty"`
 	PausedMs  int64                       `json:"paused_ms"`
+	// Recomputed and Restore are those of the Options.
+	Recomputed string `json:"recomputed,omitempty"`
+	Restore    string `json:"restore,omitempty"`
 
 	o       Options
 	c       *admin.Client
@@ -76,6 +87,8 @@ type StoreReport struct {
 	Changed   int64  `json:"changed"`
 	Deleted   int64  `json:"deleted"`
 	Unchanged int64  `json:"unchanged"`
+	// IsInternal is set for the records that an operator holds. Their numbers say nothing.
+	IsInternal bool `json:"-"`
 	// Expired counts those of Deleted that had left the store already, and were only in its changelog.
 	Expired int64 `json:"-"`
 	// CompactedInputs has the topics whose compaction may make its rows wrong.
@@ -94,6 +107,11 @@ type TopicReport struct {
 	Name string `json:"name"`
 	Gets string `json:"gets"`
 	Sent int64  `json:"sent"`
+	// IsCompared is set if the numbers are valid, and IsCorrected if the topic gets what it lacks.
+	IsCompared  bool `json:"-"`
+	IsCorrected bool `json:"-"`
+	// Unsent counts what the topic lacks, if it is not corrected or this is a dry run.
+	Unsent int64 `json:"unsent,omitzero"`
 	// Unmatched counts the records that stay in the topic, although the recomputation lacks them.
 	Unmatched int64 `json:"unmatched"`
 	// Withheld counts the past results that would bring an erased key back.
@@ -124,7 +142,8 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (_ *Plan, err erro
 			"run the application exactly-once for the backfill")
 	}
 	c.Repairs.IsCorrected = correction.Corrected(ctx, c.Cluster)
-	p := &Plan{o: o, c: c, since: -1, Savepoint: o.Save, catalog: text.New(ctx, c.Resolved(), c.Application)}
+	p := &Plan{o: o, c: c, since: -1, Savepoint: o.Save, Recomputed: o.Recomputed, Restore: o.Restore,
+		catalog: text.New(ctx, c.Resolved(), c.Application)}
 	p.scope, err = newScope(c.Resolved(), o.Stores)
 	if err != nil {
 		return nil, err
@@ -136,7 +155,8 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (_ *Plan, err erro
 		if c.Topics.IsMissing(graph.LogTopic(c.Application, s.Decl)) {
 			return nil, notDeployed(s.Name)
 		}
-		p.Stores = append(p.Stores, &StoreReport{Name: s.Name, SplitsSessions: s.SplitGap > 0})
+		p.Stores = append(p.Stores, &StoreReport{Name: s.Name, SplitsSessions: s.SplitGap > 0,
+			IsInternal: s.Layout.IsInternal})
 	}
 	replay := o.Options
 	replay.Memory /= 2 // the spools, the savepoint and the transaction run beside it
@@ -155,7 +175,11 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (_ *Plan, err erro
 // checkTopology refuses operators and stores that no backfill can handle. fed are the sinks that
 // get results.
 func (p *Plan) checkTopology(ctx context.Context, fed ...*graph.Node) error {
-	if why := p.scope.replaces.Obstacle(fed...); why != "" {
+	why := repair.ObstacleToAll(p.c.Resolved())
+	if !p.o.All {
+		why = p.scope.replaces.Obstacle(fed...)
+	}
+	if why != "" {
 		return p.refuseForRebuild(ctx, "%s", why)
 	}
 	return nil
@@ -163,7 +187,12 @@ func (p *Plan) checkTopology(ctx context.Context, fed ...*graph.Node) error {
 
 // refuseForRebuild returns a refusal that no flag overrides, with the command that can help.
 func (p *Plan) refuseForRebuild(ctx context.Context, format string, args ...any) error {
-	return savepoint.Refuse("%s; %s", fmt.Sprintf(format, args...), p.c.Situation(ctx).Rebuild(p.c.Resolved()))
+	situation := p.c.Situation(ctx)
+	next := situation.Rebuild(p.c.Resolved())
+	if p.o.All {
+		next = situation.Reprocess(p.c.Resolved())
+	}
+	return savepoint.Refuse("%s; %s", fmt.Sprintf(format, args...), next)
 }
 
 // Close removes the scratch files.
@@ -197,6 +226,11 @@ func (p *Plan) prepare(ctx context.Context) error {
 	}
 	if p.o.Save != "" {
 		if err := savepoint.CheckDir(p.o.Save); err != nil {
+			return err
+		}
+	}
+	if p.o.All {
+		if err := cmp.Or(savepoint.CheckDir(p.o.Recomputed), replace.CheckRepair(ctx, p.c)); err != nil {
 			return err
 		}
 	}
@@ -279,18 +313,26 @@ func (p *Plan) findOutputs(ctx context.Context) error {
 		case slices.ContainsFunc(out.sinks, isElsewhere):
 			out.Gets = "nothing: other operators write it too"
 		case !out.HasEvents:
-			out.Gets = "the values that change"
-			p.outputs = append(p.outputs, out)
+			out.Gets, out.IsCorrected = "the values that change", true
+		case slices.Contains(p.o.Tables, to.Name):
+			out.Shape, out.IsCorrected = out.AsTable(), true
+			out.Gets = "the last value of each key if it differs, and a tombstone if the key is no longer sent"
 		case p.job.WhyOtherTimes(to.Name) != "":
 			out.Gets = "nothing: its events cannot be matched, because " + p.job.WhyOtherTimes(to.Name)
 		case slices.Contains(p.o.SendPast, to.Name):
 			out.Gets, out.GetsPastEvents = "the past results that it lacks, or has with another value", true
-			p.outputs = append(p.outputs, out)
+			out.IsCorrected = true
+		case p.o.All:
+			out.Gets, out.IsCompared = "no past results without --send-past or --table", true
 		default:
 			out.Gets = "no past results without --send-past"
 		}
+		out.IsCompared = out.IsCompared || out.IsCorrected
+		if out.IsCompared {
+			p.outputs = append(p.outputs, out)
+		}
 	}
-	for _, topic := range p.o.SendPast {
+	for _, topic := range slices.Concat(p.o.SendPast, p.o.Tables) {
 		if !p.sendsTo(topic) {
 			return savepoint.Refuse("topic %q cannot get past results; the plan without --send-past lists the outputs", topic)
 		}
@@ -345,5 +387,5 @@ func (p *Plan) keptInAll() int64 {
 }
 
 func (p *Plan) sendsTo(topic string) bool {
-	return slices.ContainsFunc(p.outputs, func(o *output) bool { return o.Name == topic })
+	return slices.ContainsFunc(p.outputs, func(o *output) bool { return o.Name == topic && o.IsCorrected })
 }

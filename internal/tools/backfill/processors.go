@@ -97,7 +97,7 @@ func (x *execution) checkProcessorClocks(at recompute.Position) error {
 			return err
 		}
 		for _, work := range agenda {
-			if !slices.Contains(processors, work.Node) || work.Kind == clocks.Expiry {
+			if !slices.Contains(processors, work.Node) || work.Kind == clocks.Expiry || x.mayDifferInTime(work.Node) {
 				continue
 			}
 			live, own := clockOf(work.Node, committed[t.ID]), clockOf(work.Node, recompute.MetadataOf(t))

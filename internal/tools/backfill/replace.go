@@ -36,6 +36,8 @@ func (x *execution) findHorizons(ctx context.Context) (horizons, error) {
 			at, hasRows, err := t.Observed(s.slot())
 			if err == nil && hasRows {
 				h[s][t.Partition] = t.Stores().Expiry(s.slot()).Horizon(at.Latest)
+			}
+			if err == nil && hasRows && !x.o.All { // else the restore does that
 				err = x.c.Retry(ctx, "retention", func() error {
 					return keeper.Protect(ctx, x.ledger.topics[i], s.Decl, at.Stream)
 				})
@@ -73,7 +75,7 @@ func (x *execution) storeWriter(s *store, h horizons, send func(row) error) func
 		return func(_, _ []row) error { return nil }
 	}
 	report := x.Stores[slices.Index(x.scope.replaced(), s)]
-	*report = StoreReport{Name: s.Name, Keeping: report.Keeping}
+	*report = StoreReport{Name: s.Name, IsInternal: report.IsInternal, Keeping: report.Keeping}
 	return func(wants, gots []row) error {
 		want, got := lastOr(wants, gots), lastOr(gots, wants)
 		switch {
@@ -125,6 +127,7 @@ func (x *execution) outputWriter(out *output, erased *erasedFilter, send func(ro
 		var unmatched int64
 		last := lastOr(want, got) // missingEvents overwrites want
 		switch {
+		case last.Key == nil && !out.HasEvents: // of --table: such an event is no value of a key
 		case len(want) == 0 && !knowsAllKeys:
 			unmatched = int64(len(filter(got, hasValue)))
 		case hasSavedResults && isReplacedSince(want, got):

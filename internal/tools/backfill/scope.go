@@ -19,6 +19,8 @@ type scope struct {
 	// stores are the replaced ones, and those upstream that must have the recomputed rows: the tables,
 	// and the stores of processors.
 	stores []*store
+	// isWhole is set for Options.All. All stores with a changelog are replaced then.
+	isWhole bool
 }
 
 // store is a store with its operator.
@@ -30,21 +32,28 @@ type store struct {
 	isOfProcessor bool // only processors write it
 }
 
+// newScope returns the scope of some stores, or without any the whole topology.
 func newScope(g *graph.Graph, names []string) (*scope, error) {
 	replaces := repair.NewScope(g, names...)
+	if len(names) == 0 {
+		replaces = repair.WholeScope(g)
+	}
 	for _, name := range names {
 		if len(replaces.OperatorOf(name)) == 0 {
 			return nil, savepoint.Refuse("no task writes a store %q; `describe` lists the stores", name)
 		}
 	}
 	s := &scope{Flow: replaces.Flow, records: graph.NewFlow(graph.Parents|graph.Repartitions, g.Subs...),
-		replaces: replaces, writers: replaces.Writers(), downstream: replaces.Downstream}
+		replaces: replaces, writers: replaces.Writers(), downstream: replaces.Downstream, isWhole: len(names) == 0}
 	s.extendUpstream(g, s.writers)
 	return s, nil
 }
 
 // extendUpstream makes the scope cover all that the results of some nodes depend on.
 func (s *scope) extendUpstream(g *graph.Graph, ends []*graph.Node) {
+	if s.isWhole {
+		ends = s.Nodes
+	}
 	s.upstream = s.Upstream(nil, ends...)
 	s.findStores(g, ends)
 }
@@ -76,6 +85,9 @@ func (s *scope) findStores(g *graph.Graph, ends []*graph.Node) {
 			x.isOfProcessor = !slices.ContainsFunc(x.nodes, func(n *graph.Node) bool { return !n.IsProcessor })
 			hasPlainLog := d.Source == "" && d.Layout.Form != state.ByVersion
 			isCompared := (isTable || x.isOfProcessor) && hasPlainLog && overlap(x.nodes, feeding)
+			if s.isWhole {
+				x.isReplaced = d.Source == ""
+			}
 			if x.isReplaced || isCompared {
 				s.stores = append(s.stores, x)
 			}

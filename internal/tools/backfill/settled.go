@@ -71,12 +71,13 @@ func (x *execution) checkDrained(ctx context.Context, at recompute.Position) (re
 		inFlight := passing{savepoint.Refuse("records of %s are still in flight; let the application run, "+
 			"without another pause", r)}
 		r.From = max(r.From, c.Next)
+		mayWait := x.o.All || !slices.Contains(x.scope.downstream, x.job.Inputs[r.Topic].Node)
 		switch {
 		case !isKnown || r.ID != x.c.Topics.ID(r.Topic):
 			err = savepoint.Refuse("topic %s has grown or was created again meanwhile; run the command again", r.Topic)
 		case c.Meta.IsUnfinished():
 			err = inFlight
-		case slices.Contains(waiting.Topics, r.Topic) && !slices.Contains(x.scope.downstream, x.job.Inputs[r.Topic].Node):
+		case slices.Contains(waiting.Topics, r.Topic) && mayWait:
 		case x.job.Inputs[r.Topic].Repartition && r.From < r.End:
 			err = x.c.Read(ctx, r, func(changelog.Record) error { return inFlight })
 		}
@@ -114,7 +115,7 @@ func (x *execution) checkClocks(at recompute.Position) error {
 			return err
 		}
 		for _, n := range t.Sub.Nodes {
-			if n.WrittenStore == "" || !slices.Contains(x.scope.upstream, n) {
+			if n.WrittenStore == "" || !slices.Contains(x.scope.upstream, n) || x.mayDifferInTime(n) {
 				continue
 			}
 			d := x.scope.StoreOf(n)
@@ -124,15 +125,17 @@ func (x *execution) checkClocks(at recompute.Position) error {
 			case n.Sorts():
 				since := x.job.SinceOf(n, at)
 				lacksRecords := since >= 0 && h.Due != engine.Never && h.Oldest <= since
-				differs = lacksRecords || own.now() != live.now()
+				differs = lacksRecords && !x.o.All || own.now() != live.now()
 			case h.SendsWindows:
 				hasRun := slices.Max(live[meta.TimeClock:]) >= 0 // sent may be 0 before the first record
 				isAhead := hasRun && own.sent() > max(live.sent(), live.now()-h.Delay)
 				isBehind := h.Due <= live.now() && own.now() < live.now()
 				differs = isBehind || isAhead && !x.sendsAllOf(n)
+			case x.o.All && n.Holds == graph.UntilEventTime:
+				differs = x.holdsOthers(t, n, h.Due, committed[t.ID])
 			}
 			// The results of windows that the backfill opens upstream would be late here.
-			if own.now() < live.now() && x.followsReplacedWindows(n) {
+			if !x.o.All && own.now() < live.now() && x.followsReplacedWindows(n) {
 				differs = true
 			}
 			if differs {

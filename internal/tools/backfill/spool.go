@@ -20,6 +20,10 @@ const (
 	tableRows             // a group has the last record of a key in each partition
 	events                // a group has all records with one key and time
 	finals                // a group has all records with one key, which has their window
+	versions              // a group is the last record of a key and time in one partition
+	// Each record is a group, and they keep their order. A join of streams numbers its rows, and a
+	// restore goes on after the number of the last.
+	appended
 )
 
 // row is a record of a changelog or an output.
@@ -30,7 +34,7 @@ type row struct {
 
 // spool sorts rows on disk, by their groups. Its values are those of amend.AppendRow, and its keys:
 //
-//	topic (2) | order (8) | length (2) | key | place in the group (8)
+//	topic (2) | order (8) | length (2) | key | time of a version (8 or 0) | place in the group (8)
 type spool struct {
 	sorter     *extsort.Sorter
 	key, value []byte
@@ -52,8 +56,11 @@ func (s *spool) add(topic int, k kind, r row) error {
 	// The hash lets the radix sort do all the work.
 	order, place := uint64(crc32.Checksum(r.Key, castagnoli))<<32, uint64(uint32(r.partition))
 	switch k {
-	case storeRows:
+	case storeRows, versions:
 		order |= place
+	case appended:
+		s.events++
+		order = s.events
 	case events:
 		s.events++
 		order, place = uint64(r.Time)<<16|order>>48, s.events
@@ -63,6 +70,9 @@ func (s *spool) add(topic int, k kind, r row) error {
 	}
 	key := be.AppendUint64(be.AppendUint16(s.key[:0], uint16(topic)), order)
 	key = append(be.AppendUint16(key, uint16(len(r.Key))), r.Key...)
+	if k == versions {
+		key = be.AppendUint64(key, uint64(r.Time))
+	}
 	s.key = be.AppendUint64(key, place)
 
 	r.Key = r.Key[:0] // the value only tells whether it is null
@@ -73,7 +83,7 @@ func (s *spool) add(topic int, k kind, r row) error {
 func decode(key, value []byte) (r row) {
 	r.partition, r.Record = amend.DecodeRow(value)
 	if r.Key != nil {
-		r.Key = key[headSize : len(key)-placeSize]
+		r.Key = key[headSize:][:be.Uint16(key[headSize-2:])]
 	}
 	return r
 }

@@ -48,6 +48,9 @@ func (v *view) lastBackfill(t *target) time.Time {
 // backfillStamp returns that of the last backfill upstream of a target; 0 if a position has none.
 func (f *facts) backfillStamp(t *target, at recompute.Position) (stamp int64) {
 	offsets := slices.Collect(maps.Values(at))
+	for _, c := range offsets {
+		stamp = max(stamp, c.Meta.RecomputedAt())
+	}
 	for n := range t.upstream {
 		if n.WrittenStore != "" {
 			stamp = max(stamp, meta.BackfillStamp(f.StoreOf(n), offsets))

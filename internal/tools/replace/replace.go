@@ -49,6 +49,10 @@ func CheckStopped(p *savepoint.Plan) error {
 // Prepare is the function Prepare for an application that may have state. restore has no Before.
 func (o Options) Prepare(ctx context.Context, c *admin.Client, s *savepoint.Savepoint,
 	restore savepoint.RestoreOptions) (p *savepoint.Plan, err error) {
+	o.Reset.IsRepair = s.IsRepairOf(c)
+	if o.Reset.IsRepair {
+		restore.Finish = func(ctx context.Context) error { return endPause(ctx, c) }
+	}
 	old, err := reset.PrepareForRestore(ctx, c, o.Reset, o.IsDryRun)
 	if err != nil {
 		return nil, fmt.Errorf("restore %s: %w", c.Application, err)
@@ -73,7 +77,10 @@ func (o Options) Prepare(ctx context.Context, c *admin.Client, s *savepoint.Save
 	if err != nil || p.IsDone {
 		return p, err
 	}
-	if err := errors.Join(checkSources(c, c.TopicFaults), old.CheckACLs(ctx, needs(p, j))); err != nil {
+	if p.IsRepair {
+		err = checkUnmoved(ctx, p)
+	}
+	if err := errors.Join(err, checkSources(c, c.TopicFaults), old.CheckACLs(ctx, needs(p, j))); err != nil {
 		return nil, fmt.Errorf("restore %s: %w", c.Application, err)
 	}
 	if len(undone) > 0 {
@@ -85,13 +92,17 @@ func (o Options) Prepare(ctx context.Context, c *admin.Client, s *savepoint.Save
 
 // needs returns the ACLs without which the restore would fail after the deletion.
 func needs(p *savepoint.Plan, j *journal) (all []admin.ACL) {
+	if len(j.missing()) > 0 {
+		all = []admin.ACL{{Resource: "topic", Name: control.Topic(p.Application), Operations: []string{"WRITE"}}}
+	}
+	return append(all, fillNeeds(p.Fills)...)
+}
+
+func fillNeeds(fills []*savepoint.Fill) (all []admin.ACL) {
 	need := func(topic, operation string) {
 		all = append(all, admin.ACL{Resource: "topic", Name: topic, Operations: []string{operation}})
 	}
-	if len(j.missing()) > 0 {
-		need(control.Topic(p.Application), "WRITE")
-	}
-	for _, f := range p.Fills {
+	for _, f := range fills {
 		need(f.Topic, "DESCRIBE_CONFIGS")
 		if f.Records > 0 {
 			need(f.Topic, "WRITE")
@@ -157,8 +168,11 @@ func checkSources(c *admin.Client, faults error) error {
 func notePause(ctx context.Context, p *savepoint.Plan) {
 	pauses := pause.NewClient(p.Client.Cluster)
 	defer pauses.Close()
-	all, _ := pauses.List(ctx)
-	if slices.ContainsFunc(all, func(x pause.Pause) bool { return x.Name == pause.Operator }) {
+	switch held, _ := pauses.OfOperator(ctx); {
+	case held == nil:
+	case p.IsRepair && held.Repair != nil && held.Repair.Replaced == nil:
+		p.Note("The pause of `backfill --all` ends.")
+	default:
 		p.Note("%s is paused, and stays so until `resume`.", p.Application)
 	}
 }

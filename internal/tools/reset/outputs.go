@@ -14,7 +14,7 @@ import (
 // noteOutputs tells `reconcile` and `dualrun compare` which results are from before the reset. No
 // result depends on that, so a failure does not keep the application locked.
 func (p *Plan) noteOutputs(ctx context.Context, atEnd []changelog.Range) {
-	if p.IsEmpty() {
+	if p.IsEmpty() || p.o.IsRepair {
 		return
 	}
 	if err := p.writeEnds(ctx, atEnd); err != nil && ctx.Err() == nil {

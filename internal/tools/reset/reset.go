@@ -54,6 +54,9 @@ type Options struct {
 	// Patience is how long static members are waited for. Waits is called before.
 	Patience time.Duration
 	Waits    func(members string)
+	// IsRepair is set for the restore that finishes `backfill --all`. No record is read again then, so
+	// dead letters stay valid, and so do all results in the outputs.
+	IsRepair bool
 
 	isForRestore bool
 }
@@ -410,10 +413,16 @@ func (p *Plan) lock(ctx context.Context, m *solo.Member) error {
 	return nil
 }
 
+func (p *Plan) retireLetters(ctx context.Context) error {
+	if p.o.IsRepair {
+		return nil
+	}
+	return dlq.Retire(ctx, p.c)
+}
+
 func (p *Plan) deleteAll(ctx context.Context, m *solo.Member) error {
-	retire := func(ctx context.Context) error { return dlq.Retire(ctx, p.c) }
 	handOver := func(ctx context.Context) error { return replayed.HandOver(ctx, p.c.Cluster, p.c.Application) }
-	for _, step := range []func(context.Context) error{m.Confirm, retire, m.Confirm, p.clearJournal, handOver} {
+	for _, step := range []func(context.Context) error{m.Confirm, p.retireLetters, m.Confirm, p.clearJournal, handOver} {
 		if err := step(ctx); err != nil {
 			return err
 		}

@@ -61,8 +61,11 @@ func (r *ForRestore) CheckACLs(ctx context.Context, ofRestore []admin.ACL) error
 	for _, topic := range p.inputs {
 		need(topic, "READ") // for the lock
 	}
-	if len(p.tombstones) > 0 {
+	if len(p.tombstones) > 0 || p.o.IsRepair {
 		need(control.Topic(p.c.Application), "WRITE")
+	}
+	if p.o.IsRepair { // it retires no dead letters
+		return p.checkACLs(ctx, needs)
 	}
 	for _, topic := range p.c.LetterTopics() {
 		ranges, err := p.c.Ranges(ctx, cluster.Written, topic)

@@ -9,9 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -97,11 +94,7 @@ func (x *copier) rewrite(ctx context.Context, l *logCopy, kept *big.Int) error {
 		if kept.Bit(position) == 0 {
 			return nil
 		}
-		record := changelog.Record{Offset: r.Offset, Timestamp: r.Time, Key: r.Key, Value: r.Value}
-		for _, h := range r.Headers {
-			record.Headers = append(record.Headers, kgo.RecordHeader(h))
-		}
-		plain = next.add(plain, &record)
+		plain = next.add(plain, loggedOf(r))
 		if len(plain) < window {
 			return nil
 		}

@@ -51,24 +51,12 @@ func Create(ctx context.Context, c *admin.Client, dir string, o CreateOptions) (
 			err = fmt.Errorf("create a savepoint in %s: %w", dir, err)
 		}
 	}()
-	began := time.Now()
-	m, err := Survey(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	if err := m.CheckGuarantee(o.AtLeastOnce); err != nil {
-		return nil, err
-	}
-	if m.WasRunning && o.Pause == nil {
-		return nil, Refuse("instances of %s run; stop them first", m.Application)
-	}
-	m.AtLeastOnce = o.AtLeastOnce
-	x := &copier{Savepoint: &Savepoint{Manifest: *m, Dir: dir}, c: c, o: o, located: began}
-	if x.reader, err = changelog.NewReader(changelog.Config{Opts: c.Options("copy"), FetchBytes: fetchBytes}); err != nil {
-		return nil, err
-	}
-	defer x.reader.Close()
-	release, err := claimDir(dir)
+	x, release, err := newCopier(ctx, c, dir, o, func(m *Manifest) error {
+		if m.WasRunning && o.Pause == nil {
+			return Refuse("instances of %s run; stop them first", m.Application)
+		}
+		return nil
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -80,6 +68,37 @@ func Create(ctx context.Context, c *admin.Client, dir string, o CreateOptions) (
 		}
 	}
 	return x.Savepoint, nil
+}
+
+// newCopier surveys the application, and claims the directory unless check refuses. check may be nil.
+func newCopier(ctx context.Context, c *admin.Client, dir string, o CreateOptions, check func(*Manifest) error) (
+	x *copier, release func(keep bool), err error) {
+	began := time.Now()
+	m, err := Survey(ctx, c)
+	if err == nil {
+		err = m.CheckGuarantee(o.AtLeastOnce)
+	}
+	if err == nil && check != nil {
+		err = check(m)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	m.AtLeastOnce = o.AtLeastOnce
+	x = &copier{Savepoint: &Savepoint{Manifest: *m, Dir: dir}, c: c, o: o, located: began}
+	x.reader, err = changelog.NewReader(changelog.Config{Opts: c.Options("copy"), FetchBytes: fetchBytes})
+	if err != nil {
+		return nil, nil, err
+	}
+	unlock, err := claimDir(dir)
+	if err != nil {
+		x.reader.Close()
+		return nil, nil, err
+	}
+	return x, func(keep bool) {
+		unlock(keep)
+		x.reader.Close()
+	}, nil
 }
 
 // approach copies until what is left is soon copied, or gets no smaller. The topics of global

@@ -57,6 +57,9 @@ type Manifest struct {
 	// Journal has the corrections before the savepoint. It is nil, and not empty, if they are not
 	// known: up to 0.7.0, and without access to the control topic.
 	Journal []correction.Entry `json:"journal,omitzero"`
+	// Replaces is set if `backfill --all` has recomputed the state. It is a digest of the offsets at
+	// which the application was paused.
+	Replaces string `json:"replaces,omitzero"`
 
 	names map[uint32]bool // namesIn the offsets that Survey has found
 	// isJournaled has the ids of Journal.

@@ -39,6 +39,8 @@ type RestoreOptions struct {
 	// Before is called before the first write, when no other restore can come in between.
 	Before   func(context.Context) error
 	Progress func(done, total int64) // of Execute, in records
+	// Finish is called before the last write, while no instance can start. It may be nil.
+	Finish func(context.Context) error
 	// Old, if set, lets the restore replace the offsets and the state that the application has.
 	Old Old
 }
@@ -66,6 +68,8 @@ type Plan struct {
 	Deleted []string `json:"delete,omitempty"`
 	// MustStop are the members of the group, which have to stop before the restore is executed.
 	MustStop []string `json:"must_stop,omitempty"`
+	// IsRepair is set if the restore finishes `backfill --all`, and so does not count as a restore.
+	IsRepair bool `json:"repair,omitzero"`
 
 	Savepoint *Savepoint    `json:"-"`
 	Client    *admin.Client `json:"-"`
@@ -108,11 +112,11 @@ func (p *Plan) Note(format string, args ...any) {
 func Prepare(ctx context.Context, c *admin.Client, s *Savepoint, o RestoreOptions) (*Plan, error) {
 	p := &Plan{Application: c.Application, Savepoint: s, Client: c, o: o, Fills: []*Fill{}, Notes: []string{}}
 	if o.Old != nil {
-		p.Deleted, p.MustStop = o.Old.Topics(), o.Old.Members()
+		p.Deleted, p.MustStop, p.IsRepair = o.Old.Topics(), o.Old.Members(), s.IsRepairOf(c)
 	}
 	for _, step := range []func(context.Context) error{s.Verify, p.leaveDualRun, p.findTopics, p.findUnopened,
-		p.checkTarget, p.findTables, p.findOffsets, p.checkSchemas, p.migrate, p.repeatJournal, p.noteRepeatedFinals,
-		p.compare, p.count} {
+		p.checkTarget, p.findTables, p.findOffsets, p.checkSchemas, p.migrate, p.checkRepair, p.repeatJournal,
+		p.noteRepeatedFinals, p.compare, p.count} {
 		if err := step(ctx); err != nil {
 			return nil, fmt.Errorf("restore %s: %w", p.Application, err)
 		}

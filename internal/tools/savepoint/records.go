@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/klauspost/compress/zstd"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -32,6 +33,15 @@ func appendBytes(dst, b []byte) []byte {
 		return binary.AppendVarint(dst, -1)
 	}
 	return append(binary.AppendVarint(dst, int64(len(b))), b...)
+}
+
+// loggedOf returns a record as a reader of a log has it.
+func loggedOf(r *engine.Record) *changelog.Record {
+	record := &changelog.Record{Offset: r.Offset, Timestamp: r.Time, Key: r.Key, Value: r.Value}
+	for _, h := range r.Headers {
+		record.Headers = append(record.Headers, kgo.RecordHeader(h))
+	}
+	return record
 }
 
 // appendRecord appends r, which follows a record with the given offset and time.

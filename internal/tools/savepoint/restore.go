@@ -77,7 +77,7 @@ func (p *Plan) Execute(ctx context.Context) (err error) {
 	}()
 	steps := []func(context.Context) error{
 		x.deleteOld, x.lock, x.deleteTopics, x.createTopics, x.lock, x.deleteUndecided, x.fill, x.copyJournal,
-		x.handOverReplays, x.unlock,
+		x.handOverReplays, x.finish, x.unlock,
 	}
 	remedy := "the restore has been run again, or `reset`"
 	if p.o.Old != nil { // checkTarget refuses a plain restore then
@@ -90,6 +90,13 @@ func (p *Plan) Execute(ctx context.Context) (err error) {
 		}
 	}
 	return nil
+}
+
+func (x *restore) finish(ctx context.Context) error {
+	if x.o.Finish == nil {
+		return nil
+	}
+	return x.o.Finish(ctx)
 }
 
 // deleteOld deletes the state that the restore replaces, if there is any.
@@ -301,7 +308,7 @@ func (x *restore) produce(ctx context.Context, producer *kgo.Client, batches *cl
 // with --retire, for a dual run, and under the savepoint's own name after a later reset or a later
 // cut-over to that name. After any other restore, reconcile could overlook a topic.
 func (x *restore) chosenSince(ctx context.Context) int64 {
-	if x.o.IsHeir || x.startsDualRun() {
+	if x.o.IsHeir || x.IsRepair || x.startsDualRun() {
 		return 0
 	}
 	if x.Application == x.Savepoint.Application {
@@ -327,7 +334,7 @@ func (x *restore) target(in *Position, partition int32) meta.Restore {
 	return meta.Restore{App: x.Application, Sub: in.Sub, Input: in.Input, TopicID: x.to.Topics.ID,
 		Next: next, End: x.ranges[in.Topic][partition].End, KeepsOffsets: keepsOffsets, IsNew: isNew,
 		ForgetsPlaces: in.Input.IsInternal() || goesBack || in.Partitions%max(in.Was, 1) != 0,
-		Stamp:         x.stamp, Now: time.Now().UnixMilli()}
+		Stamp:         x.stamp, Now: time.Now().UnixMilli(), IsRepair: x.IsRepair}
 }
 
 // handOverReplays lets the restored application repeat the replays of the saved one.
@@ -351,8 +358,8 @@ func (x *restore) unlock(ctx context.Context) error {
 			saved, to := in.Committed(int32(partition)), x.target(in, int32(partition))
 			to.Waiting = next - unprocessed[partition]
 			m := saved.Restored(to)
-			// compare holds the totals against a recomputation of all input.
-			if x.startsDualRun() && in.origin(int32(partition)) == int32(partition) {
+			// compare and reconcile hold the totals against a recomputation of all input.
+			if (x.startsDualRun() || x.IsRepair) && in.origin(int32(partition)) == int32(partition) {
 				m.Lost, m.Unjoined = saved.Meta.Lost, saved.Meta.Unjoined
 			}
 			// With fewer partitions, the lists of some tasks would be missing.

@@ -22,6 +22,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
+const defaultBackfillPause = 2 * time.Minute
+
 type backfillVerb struct {
 	*Env
 	o      backfill.Options
@@ -32,9 +34,9 @@ type backfillVerb struct {
 func backfillCommand(e *Env) *cobra.Command {
 	v := &backfillVerb{Env: e}
 	cmd := e.writes(&cobra.Command{
-		Use: "backfill STORE...", Short: "Recompute a store from the history of its inputs, and replace it",
+		Use: "backfill {STORE... | --all}", Short: "Recompute stores, or all state, from the history of the inputs",
 		Long: aboutBackfill,
-		Args: cobra.MinimumNArgs(1), Annotations: needsTopology,
+		Args: cobra.ArbitraryArgs, Annotations: needsTopology,
 		RunE: func(cmd *cobra.Command, stores []string) error {
 			v.o.Stores = stores
 			err := v.backfill(cmd.Context())
@@ -45,13 +47,17 @@ func backfillCommand(e *Env) *cobra.Command {
 		},
 	})
 	f := cmd.Flags()
+	f.BoolVar(&v.o.All, "all", false,
+		"repair a wrong function: correct the outputs, and recompute all state into a savepoint")
+	f.StringSliceVar(&v.o.Tables, "table", nil,
+		"with --all, correct the last value of each key in this `topic` of events, also with tombstones")
 	f.StringVar(&v.start, "start", "", "recompute from the savepoint in this `directory`, and not from the first records")
 	consentFlags(cmd, &v.o.Consent)
 	f.StringSliceVar(&v.o.SendPast, "send-past", nil,
 		"send this `topic` the past events and final results that it lacks, or has with another value")
-	f.StringVar(&v.o.Save, "save", "", "write a savepoint of the old state below this `directory` (default .)")
+	f.StringVar(&v.o.Save, "save", "", "write the savepoints below this `directory` (default .)")
 	f.BoolVar(&v.noSave, "no-save", false, "write no savepoint of the old state")
-	f.DurationVar(&v.o.MaxPause, "max-pause", 2*time.Minute, "give up, and resume, if the pause takes longer")
+	f.DurationVar(&v.o.MaxPause, "max-pause", defaultBackfillPause, "give up, and resume, if the pause takes longer")
 	return cmd
 }
 
@@ -65,7 +71,15 @@ func consentFlags(cmd *cobra.Command, c *recompute.Consent) {
 
 func (v *backfillVerb) backfill(ctx context.Context) error {
 	switch {
-	case v.noSave && v.o.Save != "":
+	case v.o.All == (len(v.o.Stores) > 0):
+		return exit(Usage, "give either the names of stores or --all")
+	case v.o.All && v.o.AllowsMissingHistory:
+		return exit(Usage, "--all needs the whole history; give --start a savepoint in place of --allow-missing-history")
+	case !v.o.All && len(v.o.Tables) > 0:
+		return exit(Usage, "--table needs --all")
+	case slices.ContainsFunc(v.o.Tables, func(topic string) bool { return slices.Contains(v.o.SendPast, topic) }):
+		return exit(Usage, "give a topic either to --table or to --send-past")
+	case v.noSave && v.o.Save != "" && !v.o.All:
 		return exit(Usage, "give --save or --no-save, not both")
 	case v.o.MaxPause < time.Second:
 		return exit(Usage, "--max-pause must be at least 1s")
@@ -86,8 +100,15 @@ func (v *backfillVerb) backfill(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if !v.noSave { // each run has its own, so that the same command can be repeated
-			o.Save = filepath.Join(o.Save, c.Application+"-before-backfill-"+time.Now().UTC().Format("20060102T150405.000"))
+		// Each run has its own savepoints, so that the same command can be repeated.
+		now := time.Now().UTC().Format("20060102T150405.000")
+		o.Save = ""
+		if !v.noSave {
+			o.Save = filepath.Join(v.o.Save, c.Application+"-before-backfill-"+now)
+		}
+		if o.All {
+			o.Recomputed = filepath.Join(v.o.Save, c.Application+"-recomputed-"+now)
+			o.Restore = v.Command("savepoint", "restore", o.Recomputed, "--replace", "--execute")
 		}
 		bar := v.Out.Progress("recomputing")
 		o.Progress = bar.Set
@@ -100,6 +121,9 @@ func (v *backfillVerb) backfill(ctx context.Context) error {
 			return err
 		}
 		defer plan.Close()
+		if o.All {
+			return v.backfillAll(ctx, c.Application, plan, bar.End)
+		}
 		return v.Apply(plan, func() { v.showPlan(plan) }, func() error {
 			known := describeHistory(plan)
 			err := plan.Execute(ctx)
@@ -243,13 +267,24 @@ func (v *backfillVerb) showResult(p *backfill.Plan) {
 	for _, t := range p.Topics {
 		v.Out.Say("Records sent to %s: %d.", t.Name, t.Sent)
 		v.showKept("Results in "+t.Name, &t.Keeping, t.Kept, t.Absent)
-		if t.Withheld > 0 {
-			v.Out.Say("Records withheld from %s, because of erased keys: %d.", t.Name, t.Withheld)
-		}
-		if t.Unmatched > 0 {
-			v.Out.Say("Records that stay in %s, although the recomputation lacks them: %d.", t.Name, t.Unmatched)
-		}
+		v.showLeftovers(t)
 	}
+	v.showLosses(p)
+	v.Out.Say("The stores are replaced. The pause took %v.", time.Duration(p.PausedMs)*time.Millisecond)
+}
+
+// showLeftovers counts the differences that no correction mends.
+func (v *backfillVerb) showLeftovers(t *backfill.TopicReport) {
+	if t.Withheld > 0 {
+		v.Out.Say("Records withheld from %s, because of erased keys: %d.", t.Name, t.Withheld)
+	}
+	if t.Unmatched > 0 {
+		v.Out.Say("Records that stay in %s, although the recomputation lacks them: %d.", t.Name, t.Unmatched)
+	}
+}
+
+// showLosses prints what the recomputation has dropped, and what has become of corrected keys.
+func (v *backfillVerb) showLosses(p *backfill.Plan) {
 	for _, node := range slices.Sorted(maps.Keys(p.Dropped)) {
 		for _, reason := range slices.Sorted(maps.Keys(p.Dropped[node])) {
 			v.Out.Say("Records dropped as %s at %s: %d.", reason, node, p.Dropped[node][reason])
@@ -261,7 +296,6 @@ func (v *backfillVerb) showResult(p *backfill.Plan) {
 	if len(p.Corrections) > 0 {
 		v.Out.Say("Results under other keys may include records of erased keys (docs/backfill.md#erased-keys).")
 	}
-	v.Out.Say("The stores are replaced. The pause took %v.", time.Duration(p.PausedMs)*time.Millisecond)
 }
 
 // showKept counts what differs from the recomputation in the windows that were not replaced. A new

@@ -155,7 +155,7 @@ func noteLetters(ctx context.Context, p *savepoint.Plan) {
 			ends[t.ID] = append(ends[t.ID], t.Partitions[i].End)
 		}
 	}
-	if p.IsDone {
+	if p.IsDone || p.IsRepair {
 		return
 	}
 	isInput := func(topic string) bool { return s.Topic(topic) != nil && s.Topic(topic).Role == savepoint.Input }

@@ -1,0 +1,126 @@
+package backfill
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/tools/recompute"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
+)
+
+// This file has the preconditions that only Options.All has. No state is kept, so it has no
+// obstacle by kind of store, and cannot make up for missing history.
+
+// Rehearse is the dry run of Options.All. It recomputes without a pause, because only a run shows
+// some obstacles. The application goes on meanwhile, so the numbers are estimates.
+func (p *Plan) Rehearse(ctx context.Context) error {
+	x := &execution{Plan: p, ledger: newLedger(p)}
+	defer x.ledger.close()
+	return x.recompute(ctx, func() error {
+		if err := x.catchUp(ctx); err != nil {
+			return err
+		}
+		at, _, err := x.position(ctx)
+		if err != nil {
+			return err
+		}
+		err = cmp.Or(x.judgeRun(ctx, at), x.checkWallTimers(ctx, x.run))
+		if err == nil {
+			err = x.repeatCorrections(ctx, at)
+		}
+		if err != nil {
+			return err
+		}
+		return x.walkAll(ctx, nil, nil)
+	})
+}
+
+// checkWholeHistory refuses if the recomputation may lack records that the application has had.
+func (p *Plan) checkWholeHistory(at recompute.Position) error {
+	var whys []string
+	next := "give --start a savepoint from before the bug that covers this"
+	for _, l := range p.reach.Of(p.scope.Nodes...) {
+		switch {
+		// With order, a join finds the same rows whenever it runs, so the difference is the fix's. Rows
+		// that are gone have a cause of their own.
+		case l.Kind == recompute.FewerRows && p.job.Graph.IsOrdered:
+		case l.Kind == recompute.ShortStart && p.job.SinceOf(l.Node, at) >= l.Since: // the application lacks them too
+			p.since = max(p.since, l.Since)
+		case l.Kind == recompute.Failure:
+			return savepoint.Refuse("operator %q fails for past records, which would have stopped the application; "+
+				"fix its function, or give it a policy with OnError", l.Node.Label())
+		case l.Kind == recompute.Restore:
+			whys, next = appendNew(whys, l.Why), "give --start a savepoint from after that, and from before the bug"
+		case l.Kind == recompute.FewerRows, l.Kind == recompute.NoLongerAhead: // no savepoint from before the bug helps
+			return savepoint.Refuse("%s; %s", l.Why, p.c.Repairs.Reprocess(p.job.Graph))
+		default:
+			whys = appendNew(whys, l.Why)
+		}
+	}
+	if len(whys) == 0 {
+		return nil
+	}
+	return savepoint.Refuse("%s; right values could be replaced with wrong ones, so %s", strings.Join(whys, "; "), next)
+}
+
+// checkErasures refuses the erasures that repeatCorrections cannot repeat. Only the operator of a
+// plain table takes back what follows from a key.
+func (p *Plan) checkErasures() error {
+	for _, c := range p.Corrections {
+		i := slices.IndexFunc(p.scope.stores, func(s *store) bool { return s.Name == c.Store })
+		if i < 0 || c.FoundNothing() || p.scope.hasTable(p.scope.stores[i]) {
+			continue
+		}
+		if c.Op == correction.Erase && !p.o.AllowsErasedHistory {
+			return savepoint.Refuse("a key was erased from store %q at %s, which a recomputation cannot repeat; "+
+				"give --start a savepoint from after that, or give --allow-erased-history and erase the key again",
+				c.Store, c.Time.UTC().Format(time.RFC3339))
+		}
+		c.Outcomes[c.Store] = isRecomputed
+	}
+	return nil
+}
+
+// isTable reports whether a store has the present rows of a table.
+func (s *store) isTable() bool {
+	return !s.Layout.IsInternal && !s.isOfProcessor && s.Layout.Form != state.ByVersion
+}
+
+// hasTable reports whether the operator of a store has such a store.
+func (s *scope) hasTable(x *store) bool {
+	return slices.ContainsFunc(s.stores, func(other *store) bool { return other.isTable() && overlap(other.nodes, x.nodes) })
+}
+
+// mayDifferInTime reports whether it does no harm if a node is at another event time than in the
+// application. All state is replaced, and outputs of tables are corrected, so only events could be
+// lost or repeated.
+func (x *execution) mayDifferInTime(n *graph.Node) bool {
+	isOfTable := func(sink *graph.Node) bool {
+		return slices.ContainsFunc(x.outputs, func(out *output) bool {
+			return !out.HasEvents && slices.Contains(out.sinks, sink)
+		})
+	}
+	sendsEvents := func(m *graph.Node) bool {
+		out := x.scope.Output[m]
+		return out != nil && !out.Repartition && !isOfTable(m)
+	}
+	return x.o.All && !slices.ContainsFunc(x.scope.Downstream(nil, n), sendsEvents)
+}
+
+// holdsOthers is checkClocks for the operators that hold records, and only Options.All replaces.
+func (x *execution) holdsOthers(t *local.Task, n *graph.Node, due int64, committed []meta.Meta) bool {
+	view := t.Clocks().View()
+	live, hasClock := view.ClocksIn(committed)[n.WrittenStore]
+	own := view.ClocksIn(recompute.MetadataOf(t))[n.WrittenStore]
+	isBehind := own < live && due <= live
+	isAhead := live >= 0 && own > live
+	return hasClock && (isBehind || isAhead && !x.sendsAllOf(n))
+}
