@@ -2,6 +2,7 @@ package registry
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/sr"
@@ -61,12 +62,15 @@ func (b *binder[T]) resolveGiven(ctx context.Context, given sr.Schema) (Schema, 
 	home := b.client.of(b.set.subject)
 	if b.at.Use == serde.Owns && home.context != "" {
 		// Existing state refers to the default context. Another one must be named from there.
-		if full, err := b.client.resolve(ctx, given, 0); !isMissing(err) {
-			return full, err
-		}
+		given.References = slices.Clone(given.References)
 		for i, ref := range given.References {
-			given.References[i].Subject = home.qualify(ref.Subject)
+			found, err := b.client.version(sr.WithParams(ctx, sr.ShowDeleted), ref.Subject, ref.Version)
+			// A lookup also finds the name in other contexts, which a registration does not.
+			if isMissing(err) || b.client.of(found.Subject).context != "" {
+				given.References[i].Subject = home.qualify(ref.Subject)
+			}
 		}
+		return b.client.resolve(ctx, given, 0)
 	}
 	return home.resolve(ctx, given, 0)
 }
