@@ -10,7 +10,7 @@ import (
 )
 
 // hashesPrefix and the name of an input are the key of the clients that have partitioned the input.
-// An input that only Java's hash has partitioned has no entry.
+// An input that only Java's hash has partitioned has no entry, unless Send writes to it.
 const hashesPrefix = "partitioner/"
 
 // ReadHashes returns the hashes of the first of some inputs that has an entry, with the latest at

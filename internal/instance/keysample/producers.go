@@ -29,7 +29,7 @@ func (p *producers) remember(proven []graph.KeyHash, oldest graph.HashFit) {
 	p.proven, p.all = proven, p.all.Plus(oldest)
 }
 
-// add takes a sample. It reports whether proven has changed in a way that is worth saving.
+// add takes a sample. It reports whether the latest proven hash has changed.
 func (p *producers) add(g keycheck.Group) (isNews bool) {
 	var fit graph.HashFit
 	for _, s := range g {
@@ -49,7 +49,7 @@ func (p *producers) add(g keycheck.Group) (isNews bool) {
 	if !isProven {
 		return false
 	}
-	isNews = hash != p.lastProven()
+	isNews = len(p.proven) == 0 || hash != p.lastProven()
 	isSame := func(h graph.KeyHash) bool { return h == hash }
 	p.proven = append(slices.DeleteFunc(slices.Clone(p.proven), isSame), hash)
 	return isNews

@@ -56,12 +56,21 @@ type watched struct {
 	isUnsaved    bool // it lacks the latest proven hash
 	isSuspect    bool // the last sample had keys that the topology does not declare
 	hasSample    bool
+	isSentTo     bool // Place was called
 	// positions are those at the start of the instance. Its tasks may process a record before a
 	// sample sees it.
 	positions positions
 
 	reading              *reading  // nil unless a sample is being read
 	began, next, awaited time.Time // of the first sample, the next one for Hash, and the last one of Await
+}
+
+// needsSaving reports whether the control topic must get the proven hashes. Java's alone is not
+// worth that topic, unless the service sends: after retention and a restart, a stray record would
+// else move its keys.
+func (w *watched) needsSaving() bool {
+	isOnlyJava := len(w.proven) == 1 && w.proven[0] == graph.Java
+	return w.isUnsaved && (w.isSentTo || !isOnlyJava)
 }
 
 // reading is a sample that is being read. Its other fields are valid once done is closed.
@@ -96,6 +105,18 @@ func (s *Sampler) Hash(topic string) (_ graph.KeyHash, isSure bool) {
 		s.begin(w, 0)
 	}
 	return w.hash(topic)
+}
+
+// Place returns the hash with which to write to an undeclared topic. It fails as Await does.
+func (s *Sampler) Place(ctx context.Context, topic string) (graph.KeyHash, error) {
+	if err := s.Await(ctx, topic); err != nil {
+		return graph.Java, err
+	}
+	hash, _ := s.Hash(topic)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ofTopic(topic).isSentTo = true
+	return hash, nil
 }
 
 // Await samples a topic unless its hash is known. While several hashes fit, it does so every ten
@@ -195,7 +216,7 @@ func (s *Sampler) hasSuspect() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, w := range s.groups {
-		if w.isSuspect || w.isUnsaved {
+		if w.isSuspect || w.needsSaving() {
 			return true
 		}
 	}
@@ -226,7 +247,7 @@ func (s *Sampler) save() {
 	unsaved := make(map[int][]graph.KeyHash)
 	s.mu.Lock()
 	for id, w := range s.groups {
-		if w.isUnsaved {
+		if w.needsSaving() {
 			unsaved[id.group], w.isUnsaved = w.proven, false
 		}
 	}

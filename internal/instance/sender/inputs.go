@@ -32,10 +32,11 @@ func (s *Sender) Fit(ctx context.Context, topic string, n int32, e *engine.Encod
 	}
 	// In another partition than the producers' records of its key, the record would miss their state
 	// and have no order with them. A tombstone would never remove them from the topic.
-	if err := s.keys.Await(ctx, topic); err != nil {
+	hash, err := s.keys.Place(ctx, topic)
+	if err != nil {
 		return fmt.Errorf("find the partitioner of the topic: %w; nothing was written, so try again", err)
 	}
-	if hash, _ := s.keys.Hash(topic); hash != graph.Java {
+	if hash != graph.Java {
 		e.Partition = hash.Partition(in.Serdes.Reading.Hashed(e.Key), n)
 	}
 	return nil

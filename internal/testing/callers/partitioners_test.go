@@ -468,3 +468,22 @@ func TestStrayRecordDoesNotReplaceAProvenPartitioner(t *testing.T) {
 		})
 	}
 }
+
+func TestStrayRecordAfterARestartDoesNotMoveTheKeysOfSend(t *testing.T) {
+	inWorld(t, shopTopics, collecting(in), func(w *world) {
+		w.write(java, "in", customers)
+		a := w.start()
+		w.send(a, in, customer(customers-1), "sent")
+		w.Wait(time.Minute)
+		w.OK(a.Stop())
+		ends, err := w.Admin.ListEndOffsets(w.T.Context(), "in")
+		w.OK(err)
+		_, err = w.Admin.DeleteRecords(w.T.Context(), ends.Offsets())
+		w.OK(err)
+		w.write(producer{"stray%d", python.partition}, "in", 3)
+		a = w.start()
+		for i := range 10 {
+			w.expect(a, w.send(a, in, customer(i), "sent"), customer(i), customer(i)+"+sent")
+		}
+	})
+}
