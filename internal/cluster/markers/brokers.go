@@ -220,11 +220,11 @@ func byTopic(parts []partition) map[string][]int32 {
 	return topics
 }
 
-// isTemporary reports whether err may pass by waiting.
-func isTemporary(err error) bool {
+// IsTemporary reports whether err may pass by waiting.
+func IsTemporary(err error) bool {
 	code, isCode := errors.AsType[*kerr.Error](err)
 	return err != nil && !errors.Is(err, errLost) && (!isCode || code.Retriable || code == kerr.ConcurrentTransactions)
 }
 
 // patiently repeats a request until the context ends.
-var patiently = retry.Policy{If: isTemporary, Pause: 5 * time.Millisecond, MaxPause: 500 * time.Millisecond}
+var patiently = retry.Policy{If: IsTemporary, Pause: 5 * time.Millisecond, MaxPause: 500 * time.Millisecond}

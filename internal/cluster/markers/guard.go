@@ -177,7 +177,7 @@ func (g *Guard) settle(ctx context.Context) error {
 		case time.Since(unknownSince) >= patience:
 			return found[0].err()
 		}
-		if isTemporary(err) && time.Since(began) >= patience {
+		if IsTemporary(err) && time.Since(began) >= patience {
 			g.brokers.Notice(notice.Notice{Kind: notice.Marker, Subject: subject,
 				Problem: "the worker waits until the end of its last transaction is confirmed: " + err.Error(),
 				Remedy:  "bring back the brokers that are down, and keep this instance's state directory until then"})
@@ -211,7 +211,7 @@ func (g *Guard) look(ctx context.Context, before time.Time) (found []*lost, wait
 		return nil, nil
 	}
 	txn, err := g.brokers.transaction(ctx, g.id)
-	if isTemporary(err) {
+	if IsTemporary(err) {
 		return nil, fmt.Errorf("ask the transaction coordinator: %w", err)
 	} else if err != nil {
 		g.brokers.Log.Warn("cannot check transaction markers", "transactional_id", g.id, "error", err)
@@ -235,7 +235,7 @@ func (g *Guard) look(ctx context.Context, before time.Time) (found []*lost, wait
 			}
 		case errors.Is(err, errLost):
 			return nil, err
-		case !isTemporary(err):
+		case !IsTemporary(err):
 			delete(g.ledger, p)
 		case e.isRepairing(txn):
 			unfinished = fmt.Errorf("%s: %w", p, err)
@@ -256,7 +256,7 @@ func (g *Guard) judge(ctx context.Context, e *entry, txn transaction, v *view) (
 	}
 	if v.err != nil {
 		e.wasOffline = e.wasOffline || v.err == kerr.LeaderNotAvailable
-		if e.wasOffline && !isTemporary(v.err) {
+		if e.wasOffline && !IsTemporary(v.err) {
 			g.brokers.Notice(notice.Notice{Kind: notice.Marker, Subject: "transactions in " + e.Partition.String(),
 				Problem: fmt.Sprintf("the partition had no leader, so the brokers may have lost a transaction marker "+
 					"(KAFKA-20734), and kolk cannot check that: %v", v.err),
@@ -268,7 +268,7 @@ func (g *Guard) judge(ctx context.Context, e *entry, txn transaction, v *view) (
 		e.wasOffline = true
 		l.outcome, l.isBegun = e.outcome(l), e.isRepairing(txn)
 		if l.outcome != unknown && !e.hasCommitted(l) {
-			if isAlone, err := g.brokers.isAlone(ctx, l, v); isTemporary(err) {
+			if isAlone, err := g.brokers.isAlone(ctx, l, v); IsTemporary(err) {
 				e.isUrgent = true
 				return nil, err
 			} else if !isAlone {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/cluster/markers"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -49,7 +50,10 @@ const (
 	longestRetention = int64(math.MaxInt64 / time.Millisecond)
 )
 
-var errNoTransactions = errors.New("only exactly-once protects such results")
+var (
+	errNoTransactions = errors.New("only exactly-once protects such results")
+	errNoMarkerYet    = errors.New("old results wait for a transaction that protects them from retention")
+)
 
 func (w *Worker) newOutputAges() *outputAges {
 	env := w.env
@@ -57,12 +61,18 @@ func (w *Worker) newOutputAges() *outputAges {
 		if env.Guarantee == exactlyonce.AtLeastOnce {
 			return errNoTransactions
 		}
+		if w.driver.Err() != nil { // a wait for each topic would take longer than the transaction may
+			return errNoMarkerYet
+		}
 		// The worker's own transaction may be open, and must not time out meanwhile.
 		err := env.Cluster.Markers().Write(w.ctx, w.transactionalID()+"-marker", topic, partitions, env.TransactionTimeout/3)
-		if err != nil {
-			return fmt.Errorf("the transaction that protects it has failed: %w", err)
+		switch {
+		case err == nil:
+			return nil
+		case markers.IsTemporary(err):
+			return fmt.Errorf("%w: %v", errNoMarkerYet, err) // the driver would take the code for that of the record
 		}
-		return nil
+		return fmt.Errorf("the transaction that protects it has failed: %w", err)
 	}
 	return &outputAges{retention: env.Cluster.Topics.OutputRetention, partitions: env.Cluster.Topics.Count, mark: mark,
 		notify: env.Observer.Notice, topics: make(map[string]*outputAge), last: new(outputAge), transaction: 1}
@@ -75,10 +85,11 @@ func (a *outputAges) endTransaction() {
 	}
 }
 
-// protect takes the time of a record that is about to be written.
-func (a *outputAges) protect(topic string, at int64) {
+// protect takes the time of a record that is about to be written. After an error the record must
+// not be written, and the transaction must be tried again.
+func (a *outputAges) protect(topic string, at int64) error {
 	if a == nil || at == state.NoTime {
-		return
+		return nil
 	}
 	if a.last.topic != topic {
 		a.last = a.topics[topic]
@@ -88,41 +99,47 @@ func (a *outputAges) protect(topic string, at int64) {
 		}
 	}
 	if a.last.transaction != a.transaction || at < a.last.cutoff {
-		a.check(a.last, at)
+		return a.check(a.last, at)
 	}
+	return nil
 }
 
-func (a *outputAges) check(x *outputAge, at int64) {
+func (a *outputAges) check(x *outputAge, at int64) error {
 	x.transaction, x.cutoff = a.transaction, 0
 	retention, now := time.Duration(min(a.retention(x.topic), longestRetention))*time.Millisecond, time.Now()
 	if retention == 0 {
-		return
+		return nil
 	}
 	x.cutoff = now.Add(-retention / 2).UnixMilli()
 	if at >= x.cutoff {
-		return
+		return nil
 	}
 	lasts, partitions := max(markAgainAfter, retention/4), a.partitions(x.topic)
 	if x.err != nil {
 		lasts = markAgainAfter
 	}
 	if now.Sub(x.markedAt) >= lasts || partitions != x.partitions {
-		x.err = a.mark(x.topic, partitions)
-		x.markedAt, x.partitions = time.Now(), partitions
+		err := a.mark(x.topic, partitions)
+		if errors.Is(err, errNoMarkerYet) {
+			x.cutoff = 0 // the transaction is lost, so its other records need not wait for a marker
+			return err
+		}
+		x.markedAt, x.partitions, x.err = time.Now(), partitions, err
 	}
 	x.cutoff = now.Add(-retention).UnixMilli()
 	if x.err != nil && !x.hasNotice && at >= x.cutoff {
-		return // only an expired result gets a notice
+		return nil // only an expired result gets a notice
 	}
 	x.cutoff = 0
 	if x.err == nil || x.hasNotice {
-		return
+		return nil
 	}
 	x.hasNotice = true
 	a.notify(notice.Notice{Kind: notice.ExpiredOutput, Subject: "retention of output " + x.topic,
 		Problem: fmt.Sprintf("a result has the event time %s, and the topic keeps records for %v, so the brokers may "+
 			"delete it before it is read; %v", time.UnixMilli(at).UTC().Format(time.RFC3339), retention, x.err),
 		Remedy: "raise the topic's retention.ms above the age of the input; this notice stays until the next start"})
+	return nil
 }
 
 func timeUnitNotice(partition string, at int64) notice.Notice {

@@ -84,10 +84,13 @@ func (s *sink) Emit(topic string, partition int32, key, value []byte, at int64, 
 	} else if s.batches.IsFull(r) {
 		s.flush()
 	}
+	if err := s.ages.protect(topic, at); err != nil {
+		s.driver.Fail(s.ctx, r, err)
+		return nil
+	}
 	if s.markers != nil {
 		s.markers.Add(r)
 	}
-	s.ages.protect(topic, at)
 	s.trail.add(r)
 	s.send(r, func(r *kgo.Record) { s.driver.Produce(s.ctx, r) })
 	return nil

@@ -101,6 +101,28 @@ func TestOldResultsFollowARecentMarker(t *testing.T) {
 	}
 }
 
+func TestOldResultWaitsForItsMarker(t *testing.T) {
+	inWorld(t, "no coordinator for a minute", func(w *world) {
+		w.Create("copy", 1, "retention.ms", "3600000")
+		w.deploy(copying("copy"))
+		until := time.Now().Add(time.Minute)
+		w.Fake.ControlKey(kmsg.InitProducerID.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			req := r.(*kmsg.InitProducerIDRequest)
+			resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
+			resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
+			isMarker := req.TransactionalID != nil && strings.HasSuffix(*req.TransactionalID, "-marker")
+			return resp, nil, isMarker && time.Now().Before(until)
+		})
+		w.sendAt(time.Now().Add(-2 * time.Hour))
+		w.Wait(2 * time.Minute)
+		if got := w.logOf("copy"); got != "mrm" {
+			w.T.Errorf("the topic has %s, want mrm", got)
+		}
+		w.expectText(w.notices(), "retention of output", false)
+	})
+}
+
 func TestExpiredResultHasANoticeUnderAtLeastOnce(t *testing.T) {
 	inWorld(t, "expired", func(w *world) {
 		w.Create("copy", 1, "retention.ms", "3600000")
