@@ -132,9 +132,6 @@ func (t *table[K, V]) side() side[K, V] {
 // other keys; the table is then stored if it is written to a topic. With NewUnordered, and behind
 // other operators, a row is deleted only by a nil value: read the topic with serde.Optional.
 //
-// A tombstone is skipped if a later record of its key has an earlier event time, and is processed
-// first. If a filter leaves that record out, the old row stays.
-//
 // The record that is processed last wins. That is the latest event, unless one takes longer than
 // the delay: see InOrder. With NewUnordered it is the last in its partition, and downstream of a
 // repartition topic the winner depends on which partition was read first.

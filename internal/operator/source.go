@@ -286,6 +286,9 @@ func (s *Source) Process(r *engine.Rec) {
 		switch {
 		case r.Reentry != nil && !to.isStream: // a table has had the record
 		case !s.port.isNull || to.TakesNull:
+			if r.FollowsTombstone && to.Delete != nil && !r.NullKey {
+				to.Delete(r)
+			}
 			to.Take(r)
 		case to.Delete != nil && !r.NullKey:
 			to.Delete(r)

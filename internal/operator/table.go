@@ -101,7 +101,7 @@ func DeleteRow[K comparable, V any](
 	t *engine.Context, n *graph.Node, key *K, known state.Table[K, V], take SourceReceive[K, V],
 ) func(*engine.Rec) {
 	return func(r *engine.Rec) {
-		if r.IsOldRow { // its time is a guess, so the log decides whether the key has come back
+		if r.IsOldRow { // it went before the record that has overtaken it
 			return
 		}
 		if known != nil {

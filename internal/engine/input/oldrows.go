@@ -13,6 +13,9 @@ import (
 //	0       a    12:05  comes second, and is skipped
 //	1       a    12:04  comes first
 //
+// A stream's tombstone cannot just be skipped, since a filter may leave out the record that has
+// overtaken it. So it is passed on just before that record, as in the log.
+//
 // Nothing is stored. A new owner reads from the first offset that is not done, so it sees again
 // each row that has overtaken one which still waits.
 
@@ -21,6 +24,8 @@ type overtakers struct {
 	offsets map[rowID]int64
 	sweepAt int     // the size at which those are removed that have nothing left to replace
 	firsts  []int64 // by writer, during a sweep
+	// tombstones has the offset of the last one of each key, while it waits.
+	tombstones map[rowID]int64
 }
 
 // rowID stands for a key in one partition of the user's topic. A hash needs no allocation, and 128
@@ -39,8 +44,24 @@ func rowOf(key []byte, writer int32) rowID {
 // leastSweep keeps sweeps rare, and the map of a steady load in place.
 const leastSweep = 1024
 
+// noteWaiting is called for a record that is added to the queue.
+func (x *overtakers) noteWaiting(s *order.Stamp, r *Record) {
+	if s.Flags&order.Unsorted == 0 || r.Key == nil || r.Value != nil {
+		return
+	}
+	if x.tombstones == nil {
+		x.tombstones = make(map[rowID]int64)
+	}
+	x.tombstones[rowOf(r.Key, s.Writer)] = r.Offset
+}
+
 // noteDone is called for a record that is done, while the queue has all earlier ones that are not.
 func (x *overtakers) noteDone(q *order.Queue, s *order.Stamp, r *Record) {
+	if r.Value == nil && len(x.tombstones) > 0 {
+		if id := rowOf(r.Key, s.Writer); x.tombstones[id] == r.Offset {
+			delete(x.tombstones, id)
+		}
+	}
 	if s.Flags&order.Unsorted == 0 || r.Key == nil || q.Len() == 0 || r.Offset <= q.First() {
 		return
 	}
@@ -72,6 +93,7 @@ func (x *overtakers) sweep(q *order.Queue) {
 
 // forget is called when no record waits.
 func (x *overtakers) forget() {
+	x.tombstones = nil
 	if x.sweepAt > leastSweep {
 		*x = overtakers{}
 	} else if len(x.offsets) > 0 {
@@ -88,6 +110,20 @@ func (qs *Queues) IsOldRow(input int) bool {
 	}
 	e, _ := q.sorted.Head()
 	return q.overtakers.hasPassed(&e.Stamp, &q.recs[q.head])
+}
+
+// OvertakesTombstone reports whether the head of an input is the first record of its key to go
+// before a tombstone that precedes it in the log.
+func (qs *Queues) OvertakesTombstone(input int) bool {
+	q := &qs.all[input]
+	x, r := &q.overtakers, &q.recs[q.head]
+	if len(x.tombstones) == 0 || r.Key == nil {
+		return false
+	}
+	e, _ := q.sorted.Head()
+	id := rowOf(r.Key, e.Writer)
+	offset, isWaiting := x.tombstones[id]
+	return isWaiting && offset < r.Offset && x.offsets[id] <= offset
 }
 
 func (x *overtakers) hasPassed(s *order.Stamp, r *Record) bool {

@@ -65,8 +65,12 @@ func (qs *Queues) addSorted(q *queue, recs []Record) error {
 		q.payload = r.appendPayload(q.payload[:0])
 		waiting := q.sorted.Len()
 		qs.failed = q.sorted.Push(r.Offset, s, q.payload)
-		if isDone := qs.failed == nil && q.sorted.Len() == waiting; isDone && q.in.SkipsOldRows {
+		switch {
+		case qs.failed != nil || !q.in.SkipsOldRows:
+		case q.sorted.Len() == waiting:
 			q.overtakers.noteDone(q.sorted, &stamp, &r)
+		default:
+			q.overtakers.noteWaiting(&stamp, &r)
 		}
 	}
 	qs.showHead(q)

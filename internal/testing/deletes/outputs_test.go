@@ -103,8 +103,25 @@ func TestRowThatFollowsItsTombstoneStaysInAnOutput(t *testing.T) {
 				w.SendAtOnce(row("ann", dated("oslo", at.Add(-time.Second))), row("bo", dated("bern", at)),
 					row("ann", ""), row("ann", dated("rome", at.Add(-100*time.Millisecond))), row("bo", ""))
 				w.Wait(time.Minute)
-				equal(t, "output", written(w, "out"), "[ann=oslo ann=rome bo=bern bo=]")
+				equal(t, "output", written(w, "out"), "[ann=oslo ann= ann=rome bo=bern bo=]")
 			})
 		})
 	}
+}
+
+// Each key has records that follow its tombstone in the log, and go before it.
+func TestFilteredRecordDoesNotSaveADeletedRow(t *testing.T) {
+	apptest.Run(t, map[string]int32{"users": 1, "out": 1}, func(w *apptest.World) {
+		b := topology.New()
+		s := b.Stream(timedUsers)
+		s.GroupByKey().Reduce("last", many, second) // so the filter comes after the sorting
+		s.FilterValues(func(v string) bool { return !strings.HasPrefix(v, "secret") }).ToTable("rows", many).To(out)
+		w.Start(b, w.Config("app")).Ready()
+		at := func(city string, ms time.Duration) string { return dated(city, time.Now().Add(-ms*time.Millisecond)) }
+		w.SendAtOnce(row("ann", at("oslo", 1000)), row("bo", at("bern", 900)), row("cy", at("graz", 0)),
+			row("ann", ""), row("bo", ""),
+			row("ann", at("secret", 300)), row("bo", at("rome", 200)), row("bo", at("secret", 100)))
+		w.Wait(time.Minute)
+		equal(t, "output", written(w, "out"), "[ann=oslo bo=bern ann= bo= bo=rome cy=graz]")
+	})
 }
