@@ -41,7 +41,7 @@ type Env struct {
 	// Wall returns the wall clock time in ms.
 	Wall func() int64
 	// CheckWall is called before a date is taken for wrong. It may move Wall forward, and may be nil.
-	CheckWall func()
+	CheckWall func(at int64)
 	// OnDecode, OnProcess and OnProduce are the policies for nodes without one of their own. Unset
 	// means Stop.
 	OnDecode, OnProcess, OnProduce graph.Policy

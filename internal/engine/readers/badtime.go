@@ -20,7 +20,7 @@ func (t *Set) withoutTime(i int, r *input.Record) (e input.EventTime, ok bool) {
 	case t.exceedsMaxAhead(i, e.At):
 		return t.datedAhead(i, r)
 	case e.At < 0 && in.IgnoresTime && in.EstimatesMissingTimes():
-		return t.redated(i, r), true
+		return t.redated(i, r)
 	case e.At < 0:
 		t.env.Drops.Of(in.Node, "no_time").Drop(t.env.Current.Rec())
 		return e, false
@@ -45,14 +45,17 @@ func (t *Set) datedAhead(i int, r *input.Record) (e input.EventTime, ok bool) {
 		t.env.Drops.Of(in.Node, "ahead").Drop(t.env.Current.Rec())
 		return e, false
 	}
-	return t.redated(i, r), true
+	return t.redated(i, r)
 }
 
-// redated returns a time that brokers accept, for a record whose time no operator uses.
-func (t *Set) redated(i int, r *input.Record) input.EventTime {
-	e := input.EventTime{At: order.AtMost(t.env.Queues.Estimate(i, r, order.Behind{}), t.env.Wall()), IsRedated: true}
+// redated returns a time that brokers accept, for a record whose time no operator uses. In a
+// backlog the next record gives it. The wall clock would put the rest of the partition after all
+// others. ok is false if the record was dropped.
+func (t *Set) redated(i int, r *input.Record) (e input.EventTime, ok bool) {
+	estimate := t.estimate(i, r)
+	e = input.EventTime{At: order.AtMost(estimate.At, t.env.Wall()), Behind: estimate.Behind, IsRedated: true}
 	e.Wall = t.wallOfPlaces(e)
-	return e
+	return e, t.returnTo(i, r, e.Behind)
 }
 
 // JudgeInTurn is called with ordering before the head of an input is taken. If its date is wrong,
@@ -63,7 +66,7 @@ func (t *Set) JudgeInTurn(i int) bool {
 	if !e.Behind.MayBeWrongInTurn() || !e.Behind.IsWrongInTurn(e.At, t.env.Wall()) {
 		return false
 	}
-	if !e.Behind.IsWrongInTurn(e.At, t.checkedWall()) {
+	if !e.Behind.IsWrongInTurn(e.At, t.checkedWall(e.At)) {
 		return false
 	}
 	r := t.env.Queues.Head(i)
@@ -84,13 +87,14 @@ func (t *Set) exceedsMaxAhead(i int, at int64) bool {
 	}
 	// The end of the input may pass the wall clock. What tasks upstream then send would be lost.
 	isResultOfEnd := t.env.Sub.Inputs[i].HasUpstream() && at <= t.env.Clocks.View().FurthestGoal()
-	return !isResultOfEnd && order.ExceedsMaxAhead(at, t.checkedWall(), t.env.MaxAhead)
+	return !isResultOfEnd && order.ExceedsMaxAhead(at, t.checkedWall(at), t.env.MaxAhead)
 }
 
-// checkedWall returns the wall clock, after the driver has made sure that it is not slow.
-func (t *Set) checkedWall() int64 {
+// checkedWall returns the wall clock, after the driver has made sure that it is not slow. at
+// is the date that seems to be ahead.
+func (t *Set) checkedWall(at int64) int64 {
 	if t.env.CheckWall != nil {
-		t.env.CheckWall()
+		t.env.CheckWall(at)
 	}
 	return t.env.Wall()
 }

@@ -55,7 +55,7 @@ type Config struct {
 	Replays                   *current.Replays
 	MaxIdle, MaxAhead, Leeway int64
 	Wall                      func() int64
-	CheckWall                 func()
+	CheckWall                 func(at int64)
 	Partitions                func(topic string) int32
 	CheckGrowth               func(topic string) error
 }

@@ -73,7 +73,7 @@ func (t *Task) followWorker(e *engine.Env) {
 	e.Wake = t.wake
 	e.Wall = func() int64 { return t.Worker().clock.wall() }
 	if t.Worker().env.Graph.IsOrdered {
-		e.CheckWall = func() { t.Worker().checkWall() }
+		e.CheckWall = func(at int64) { t.Worker().checkWall(at) }
 	}
 	e.Yield = func(items int, isResumed bool) bool { return t.Worker().yield(items, isResumed) }
 	e.MayBlock = func() time.Duration { return t.Worker().mayBlock() }

@@ -9,8 +9,9 @@ import (
 )
 
 // If the clock of a machine is slow, all records seem to be of the future. So before a task takes a
-// date for wrong, the instance asks a broker for the time. If its own clock is behind, it goes by
-// the broker's from then on.
+// date for wrong, the instance asks a broker for the time. If its own clock is behind, and the date
+// is not ahead of the broker's, it goes by the broker's from then on. Without such a date, the
+// broker's clock may be the wrong one.
 
 // checkClockEvery is the least time between two questions.
 const checkClockEvery = time.Minute
@@ -20,6 +21,7 @@ const checkClockEvery = time.Minute
 type slowClock struct {
 	reading atomic.Pointer[clockReading]
 	asking  atomic.Pointer[clockQuestion] // the last one
+	isSlow  atomic.Bool                   // a date has agreed with a reading
 }
 
 // clockReading is a time of the broker's clock. It goes on by the monotonic clock, so it stays
@@ -37,9 +39,14 @@ type clockQuestion struct {
 // lag returns by how many ms a time of the instance's clock is too early, or 0 if that does not
 // matter. c may be nil.
 func (c *slowClock) lag(now time.Time) int64 {
-	if c == nil {
+	if c == nil || !c.isSlow.Load() {
 		return 0
 	}
+	return c.brokerLead(now)
+}
+
+// brokerLead is lag, whether or not a date has agreed.
+func (c *slowClock) brokerLead(now time.Time) int64 {
 	r := c.reading.Load()
 	if r == nil {
 		return 0
@@ -72,30 +79,47 @@ func (c *slowClock) check(ask func() (ms int64, ok bool)) {
 	<-c.asking.Load().done
 }
 
+// confirm takes a date that is ahead of the instance's clock. It returns the lag if that is the
+// first date which the broker's clock explains, and otherwise 0.
+func (c *slowClock) confirm(at int64) (lag int64) {
+	now := time.Now()
+	lag = c.brokerLead(now)
+	isExplained := lag > 0 && at <= now.UnixMilli()+lag+order.Tolerance
+	if !isExplained || c.isSlow.Swap(true) {
+		return 0
+	}
+	return lag
+}
+
 // checkWall is engine.Env.CheckWall.
-func (w *Worker) checkWall() {
+func (w *Worker) checkWall(at int64) {
+	w.askBrokerTime()
+	lag := w.env.slowClock.confirm(at)
+	if lag > 0 {
+		w.env.Log.Warn("this machine's clock is slow, so kolk goes by a broker's; synchronize them",
+			"by", time.Duration(lag)*time.Millisecond)
+	}
+	w.clock.read()
+}
+
+func (w *Worker) askBrokerTime() {
 	env := w.env
 	env.slowClock.check(func() (int64, bool) {
 		ctx, cancel := context.WithTimeout(env.Context, env.TransactionTimeout/4) // the worker's may be open
 		defer cancel()
 		at, err := env.Cluster.BrokerTime(ctx, env.Application+"-"+env.Dir.Process()+"-clock")
-		lag := at - time.Now().UnixMilli()
-		switch {
-		case err != nil:
+		if err != nil {
 			env.Log.Info("records are dated ahead, and no broker says whether this machine's clock is slow", "error", err)
-		case lag > order.Tolerance:
-			env.Log.Warn("this machine's clock is slow, so kolk goes by a broker's; synchronize them",
-				"by", time.Duration(lag)*time.Millisecond)
 		}
 		return at, err == nil
 	})
-	w.clock.read()
 }
 
 // followSlowClock asks again while the instance goes by a broker's clock, because the monotonic
 // clock drifts.
 func (w *Worker) followSlowClock() {
 	if w.clock.slow.lag(time.Now()) > 0 {
-		w.checkWall()
+		w.askBrokerTime()
+		w.clock.read()
 	}
 }

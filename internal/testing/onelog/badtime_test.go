@@ -260,14 +260,7 @@ func TestWrongDateIsRecognizedInALargeBatch(t *testing.T) {
 func TestSlowClockOfAnInstanceDropsNothing(t *testing.T) {
 	const lag = 10 * minute
 	inWorld(t, 2, func(w *world) {
-		w.Fake.ControlKey(kmsg.DescribeTransactions.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
-			w.Fake.KeepControl()
-			id := req.(*kmsg.DescribeTransactionsRequest).TransactionalIDs[0]
-			resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
-			resp.TransactionStates = []kmsg.DescribeTransactionsResponseTransactionState{
-				{TransactionalID: id, State: "Ongoing", StartTimestamp: time.Now().Add(lag).UnixMilli()}}
-			return resp, nil, strings.HasSuffix(id, "-clock")
-		})
+		w.setBrokerAhead(lag)
 		w.start(kolk.Config{}, strict(func(b *topology.Builder) {
 			finals(b.Stream(in).GroupBy(byRef).Windowed(window.Tumbling(minute)).Count("n"))
 		}))
@@ -281,5 +274,54 @@ func TestSlowClockOfAnInstanceDropsNothing(t *testing.T) {
 		w.expectNoNotice()
 		w.send(in, event{ID: "wrong", Ref: "tea", At: time.Now().Add(lag + 2*minute)})
 		w.expectAlert("reason ahead")
+	})
+}
+
+func (w *world) setBrokerAhead(lag time.Duration) {
+	w.Fake.ControlKey(kmsg.DescribeTransactions.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		w.Fake.KeepControl()
+		id := req.(*kmsg.DescribeTransactionsRequest).TransactionalIDs[0]
+		resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
+		resp.TransactionStates = []kmsg.DescribeTransactionsResponseTransactionState{
+			{TransactionalID: id, State: "Ongoing", StartTimestamp: time.Now().Add(lag).UnixMilli()}}
+		return resp, nil, strings.HasSuffix(id, "-clock")
+	})
+}
+
+// Only the broker says that the instance's clock is slow, since the date is wrong by either.
+func TestWrongDateDoesNotMakeAnInstanceFollowAFastBroker(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.setBrokerAhead(hour)
+		w.start(kolk.Config{}, strict(func(b *topology.Builder) { numbers(b.Stream(untimed)) }))
+		w.produce(written(in, event{ID: "k", N: 1}, w.at(400*day)))
+		w.Wait(10 * second)
+		w.expect("k=1")
+		if at := w.Read("out")[0].Timestamp; at.After(time.Now()) {
+			w.T.Errorf("the result is dated %v, at %v", at, time.Now())
+		}
+	})
+}
+
+// The records behind it in its partition must not go after newer ones of the other partition.
+func TestFutureTimestampKeepsItsPlaceInABacklog(t *testing.T) {
+	declare := strict(func(b *topology.Builder) {
+		b.Stream(untimed).GroupBy(byRef).Reduce("last", few, func(_, e event) event { return e }).
+			MapValues(func(e event) string { return e.ID }).To(out)
+	})
+	inWorld(t, 2, func(w *world) {
+		for _, c := range []struct {
+			id        string
+			partition int
+			ahead     time.Duration
+		}{{"first", 0, 0}, {"fast", 0, day}, {"older", 0, 0}, {"newest", 1, 0}} {
+			r := written(in, event{ID: c.id, Ref: "tea"}, time.Now().Add(c.ahead))
+			r.Key = []byte(keyIn(c.id, c.partition, 2))
+			w.produce(r)
+			w.Wait(minute)
+		}
+		w.Wait(hour)
+		w.start(kolk.Config{}, declare)
+		w.Wait(10 * second)
+		w.expectLast("tea=newest")
 	})
 }
