@@ -61,7 +61,7 @@ func (j *judge) judgeAlerts() error {
 	}
 	for _, a := range j.Alerts {
 		isExplained := bad != nil && (bad.isSlow() || strings.Contains(a.Problem, bad.input()))
-		if !isExplained && !a.isOfBatchToo() {
+		if !isExplained && !a.isOfBatchToo() && !j.isOfBadRecords(a) {
 			return fmt.Errorf("an alert has fired for right input: %s: %s", a.Subject, a.Problem)
 		}
 	}

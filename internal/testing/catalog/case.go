@@ -37,7 +37,8 @@ type Case struct {
 
 	// derive computes these.
 	references map[int]*reference // by Observed.Backlog; Check adds them
-	times      map[int64]int64    // of the input records, by value
+	times      map[int64]int64    // what TimedBy gives for the input records, by value
+	strays     map[int]Record     // by the index of the input record that each follows
 	slack      int64              // no result is due longer than this after its records
 	newest     int64              // of all input
 	old        []int64            // the times of the records that have more lag than their sources admit

@@ -42,6 +42,8 @@
 //	services.go          cases for repairs with a processor, a quiet table and a long MaxIdle
 //	check.go             the verdict
 //	faults.go            cases in which every node is compared, and their verdict
+//	badrecords.go        their bad times, null keys, stragglers and tombstones
+//	accounts.go          what each of their nodes must keep
 //	repeats.go           the verdict under at-least-once
 //	shrink.go, story.go  for the report of a failure
 package catalog

@@ -18,13 +18,21 @@ import (
 // DrawExact returns a case of NewStrict whose producers keep to the delay, and whose nodes can all
 // be compared with the reference. The seed names an operator, which the topology has unless a limit
 // of NewStrict keeps it out.
-func DrawExact(seed uint64) *Case {
+func DrawExact(seed uint64) *Case { return drawExact(seed, false) }
+
+func drawExact(seed uint64, hasBadRecords bool) *Case {
 	r := rand.New(rand.NewPCG(seed, 1<<38))
 	delay := oneOf(r, time.Second, 2*time.Second, 3*time.Second)
 	bad := oneOf(r, "", "", "", WrongClock)
 	for {
 		d := exactDrawing(r, seed, delay)
+		if hasBadRecords {
+			d.extend(d.addReaderOfBadRecords)
+		}
 		d.makeStrict(bad)
+		if hasBadRecords {
+			d.allowBadRecords()
+		}
 		if !d.try(func() {}) { // Build refuses some shapes only with TimedBy
 			continue
 		}
@@ -110,14 +118,21 @@ func (j *judge) endsWithSameRows(n *node, ref *reference) bool {
 }
 
 // CheckExact returns nil if each node has sent the results of the reference, in time and no others,
-// and if only a wrong clock has fired an alert. backlog is the last burst that was written before
-// the first start, and timing may be nil. ErrMissing means the same as for Check.
-func (c *Case) CheckExact(outputs []Record, alerts []Alert, backlog int, timing *Timing) error {
+// if it has kept what it has dropped, and if only bad input has fired an alert. backlog is the last
+// burst that was written before the first start, and timing may be nil. ErrMissing means the same
+// as for Check.
+func (c *Case) CheckExact(outputs []Record, kept []Kept, alerts []Alert, backlog int, timing *Timing) error {
 	ref, err := c.referenceWithoutEnd(backlog)
 	if err != nil {
 		return err
 	}
-	j := c.newJudge(Observed{Outputs: outputs, Alerts: alerts, Backlog: backlog, Timing: timing})
+	compared := slices.Clone(outputs)
+	for i, r := range compared {
+		if c.isStray(r) {
+			compared[i] = Record{} // timing goes by the index
+		}
+	}
+	j := c.newJudge(Observed{Outputs: compared, Alerts: alerts, Backlog: backlog, Timing: timing})
 	var errs []error
 	for _, n := range c.nodes {
 		if !n.isTapped {
@@ -128,7 +143,7 @@ func (c *Case) CheckExact(outputs []Record, alerts []Alert, backlog int, timing 
 			errs = append(errs, fmt.Errorf("%v: %w", n, err))
 		}
 	}
-	return gravest(append(errs, j.judgeAlerts())...)
+	return gravest(append(errs, j.judgeAccounts(outputs, kept), j.judgeAlerts())...)
 }
 
 func (j *judge) judgeExactly(n *node, ref *reference) error {

@@ -18,7 +18,7 @@ const summed, addends = "Builder.Stream Stream.GroupByKey Grouped.Reduce", "0/a@
 func TestCheckExactAcceptsOnlyTheResultsOfTheReference(t *testing.T) {
 	c, o := orderedExample(t, summed, addends)
 	c.isWatched, c.MaxDelay = true, time.Second
-	if err := c.CheckExact(o.Outputs, nil, 0, nil); err != nil {
+	if err := c.CheckExact(o.Outputs, nil, nil, 0, nil); err != nil {
 		t.Fatal(err)
 	}
 	last := len(o.Outputs) - 1
@@ -27,11 +27,11 @@ func TestCheckExactAcceptsOnlyTheResultsOfTheReference(t *testing.T) {
 		"repeated": append(slices.Clone(o.Outputs), o.Outputs[last]),
 		"swapped":  append(slices.Clone(o.Outputs[:last-1]), o.Outputs[last], o.Outputs[last-1]),
 	} {
-		if c.CheckExact(outputs, nil, 0, nil) == nil {
+		if c.CheckExact(outputs, nil, nil, 0, nil) == nil {
 			t.Errorf("a %s result passes", name)
 		}
 	}
-	if c.CheckExact(o.Outputs, []Alert{{"operator n02", "it has dropped a late record"}}, 0, nil) == nil {
+	if c.CheckExact(o.Outputs, nil, []Alert{{"operator n02", "it has dropped a late record"}}, 0, nil) == nil {
 		t.Error("a false alert passes")
 	}
 }
@@ -39,10 +39,10 @@ func TestCheckExactAcceptsOnlyTheResultsOfTheReference(t *testing.T) {
 func TestCheckExactFindsAResultThatIsNotDue(t *testing.T) {
 	c, o := orderedExample(t, "Builder.Stream Stream.ProcessValues/timers", "0/a@1")
 	atEnd := c.referenceFor(0).results["out-n01"][0].Record
-	if err := c.CheckExact(o.Outputs, nil, 0, nil); err != nil {
+	if err := c.CheckExact(o.Outputs, nil, nil, 0, nil); err != nil {
 		t.Fatal(err)
 	}
-	if c.CheckExact(append(o.Outputs, atEnd), nil, 0, nil) == nil {
+	if c.CheckExact(append(o.Outputs, atEnd), nil, nil, 0, nil) == nil {
 		t.Error("a timer may fire before its time")
 	}
 }
@@ -170,7 +170,7 @@ func TestUnmatchedRecordsOfASlowProducerMayComeInAnotherOrder(t *testing.T) {
 // the simulator.
 func TestCheckExactAcceptsTheDriver(t *testing.T) {
 	for i := range uint64(cmp.Or(*cases, tier.Pick(10, 50))) {
-		c := DrawExact(*firstSeed + i)
+		c := DrawWithBadRecords(*firstSeed + i)
 		err := checkAtArrival(c)
 		if err != nil && *shrinks {
 			c, err = smallest(c, err, checkAtArrival)
@@ -181,17 +181,42 @@ func TestCheckExactAcceptsTheDriver(t *testing.T) {
 	}
 }
 
-// checkAtArrival sends each burst at its moment. It leaves wrong dates and their alert to the
-// simulator.
+// checkAtArrival leaves wrong dates and their alert to the simulator: the driver would judge a date
+// before the rest of its burst has come.
 func checkAtArrival(c *Case) error {
-	// Unlike an application, the driver takes a timer's key in an unexpected partition for a mistake.
-	top, err := c.Build(Hooks{DeclaresPartitioners: true})
+	outputs, kept, err := runAtArrival(c)
 	if err != nil {
 		return err
 	}
+	var alerts []Alert
+	if bad := c.badSource(); bad != nil {
+		alerts, kept = []Alert{{Problem: bad.input()}}, append(kept, keptWrongDates(c, bad)...)
+	}
+	return c.CheckExact(outputs, kept, alerts, 0, nil)
+}
+
+// keptWrongDates returns what an application would keep of a wrong clock.
+func keptWrongDates(c *Case, source *node) (kept []Kept) {
+	c.eachOnWire(func(_ int, forms []Record) {
+		for _, r := range slices.DeleteFunc(forms, func(r Record) bool { return !hasWrongDate(r) }) {
+			headers := map[string]string{"kolk.node": source.declaredTopic() + "-source", "kolk.reason": "ahead"}
+			kept = append(kept, Kept{r.Key, r.Value, headers})
+		}
+	})
+	return kept
+}
+
+// runAtArrival sends each burst at its moment.
+func runAtArrival(c *Case) (outputs []Record, kept []Kept, err error) {
+	// Unlike an application, the driver takes a timer's key in an unexpected partition for a mistake.
+	top, err := c.Build(Hooks{DeclaresPartitioners: true})
+	if err != nil {
+		return nil, nil, err
+	}
 	var failure firstFailure
 	defer failure.close()
-	d := c.newDriver(&failure, top, topologytest.StartAt(LiveStart), topologytest.MaxIdle(c.MaxIdle))
+	d := c.newDriver(&failure, top, topologytest.StartAt(LiveStart), topologytest.MaxIdle(c.MaxIdle),
+		topologytest.MaxAhead(ms(strictMaxAhead)))
 	for i, b := range c.Bursts {
 		d.Advance(b.Pause)
 		for _, r := range c.OnWire(i) {
@@ -203,13 +228,13 @@ func checkAtArrival(c *Case) error {
 	for range 8 { // each holder waits for a nudge of its own
 		d.Advance(c.Patience / 4)
 	}
-	outputs := observe(c, d).Outputs
-	if failure.err != nil {
-		return failure.err
+	for _, r := range d.DeadLetters("app-dropped-topic") {
+		k := Kept{Key: r.Key, Value: r.Value, Headers: map[string]string{}}
+		for name, value := range r.Headers.All() {
+			k.Headers[name] = string(value)
+		}
+		kept = append(kept, k)
 	}
-	var alerts []Alert
-	if bad := c.badSource(); bad != nil {
-		alerts = []Alert{{Problem: bad.input()}}
-	}
-	return c.CheckExact(outputs, alerts, 0, nil)
+	outputs = observe(c, d).Outputs
+	return outputs, kept, failure.err
 }

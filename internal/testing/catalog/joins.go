@@ -231,6 +231,8 @@ func (n *node) onlyGrows() bool {
 	switch {
 	case n.rowTTL > 0 || len(n.parents) != 1 || n.name == "Table.Filter" || n.in[0] == aGroupedTable:
 		return false
+	case n.name == "Stream.ToTable":
+		return !n.follows(func(m *node) bool { return m.uses(tombstones) })
 	case n.in[0] == aTable:
 		return n.parents[0].onlyGrows()
 	}

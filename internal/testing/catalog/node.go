@@ -126,6 +126,9 @@ func (c *Case) link(choices []choice) {
 		n.isTapped = n.out.isWritable() && !n.isOnlyFinal()
 		c.slack = max(c.slack, n.delay)
 	}
+	for _, n := range c.nodes {
+		n.chooseBadRecords()
+	}
 	if slices.ContainsFunc(c.nodes, (*node).expiresLate) {
 		c.slack *= 2 // the delays of two paths add up
 	}
@@ -367,6 +370,7 @@ func (c *Case) derive() {
 	c.surveyInput()
 	c.findMoved()
 	c.deriveTimes()
+	c.deriveBadRecords()
 	c.Patience = time.Duration(2+holders(c.nodes)) * (10*time.Second + c.LongestWait())
 	if c.closesAll {
 		c.CloseIdle = time.Minute

@@ -35,7 +35,7 @@ var orderEntries = []entry{
 	}, filter},
 	{"Stream.ToTable", oneStream, aTable, needsKey | bounded, func(s site) any {
 		return s.stream().ToTable(s.id, s.bound(), s.state()...)
-	}, func(b *batch) { b.keepLast(b.arrived()) }},
+	}, toTable},
 	{"Stream.InOrder", oneStream, aStream, needsKey | hasClock | holds | sorts, func(s site) any {
 		return s.stream().InOrder(s.id, ms(s.grace))
 	}, inOrder},

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
@@ -152,7 +153,7 @@ func rawTopic(name string) topology.Topic[string, []byte] {
 
 // newDriver returns a driver that reads all inputs of the case.
 func (c *Case) newDriver(t topologytest.TB, top *topology.Topology, opts ...topologytest.Option) *topologytest.Driver {
-	opts = append(opts, topologytest.Partitions(c.partitions), topologytest.MaxAhead(c.MaxAhead))
+	opts = slices.Insert(opts, 0, topologytest.Partitions(c.partitions), topologytest.MaxAhead(c.MaxAhead))
 	if c.CloseIdle > 0 {
 		opts = append(opts, topologytest.CloseIdle(c.CloseIdle))
 	}
@@ -173,7 +174,8 @@ func sendTo(d *topologytest.Driver, r Record) {
 	if r.Value == nil {
 		in.SendNullAt(time.UnixMilli(r.Time), string(r.Key))
 	} else {
-		in.SendAt(time.UnixMilli(r.Time), string(r.Key), r.Value)
+		in.SendRecord(processor.Record[string, []byte]{Key: string(r.Key), NullKey: r.Key == nil, Value: r.Value,
+			Time: time.UnixMilli(r.Time)})
 	}
 }
 

@@ -44,6 +44,11 @@ func (c *Case) String() string {
 				fmt.Fprintf(&s, "\n  %s/%d: timestamp %s, wrong date %s", r.Topic, r.Partition, clockText(r.Time),
 					clockText(date))
 			}
+			for _, n := range c.nodes {
+				if kind := c.badnessOf(n, r); n.input() == r.Topic && n.uses(kind) && !hasWrongDate(r) {
+					fmt.Fprintf(&s, "\n  %s/%d: one of the %s is %v", r.Topic, r.Partition, kind, decode(r))
+				}
+			}
 		}
 	}
 	return s.String()

@@ -69,6 +69,7 @@ func (d *drawing) strictCase(resumes bool) *Case {
 	w := arrivalWriter{writer: writer{Case: c, Rand: r}, Hazards: Hazards{Delays: true}, bursts: map[int64]*Burst{}}
 	w.longest = delay.Milliseconds() - arrivalMargin
 	w.writeStrict(resumes || hasDefaultGrace || r.IntN(4) == 0)
+	w.addTombstones()
 	c.derive()
 	return c
 }

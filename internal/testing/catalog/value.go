@@ -45,7 +45,12 @@ func combine(a, b int64) int64 { return valueOf(marksOf(a)|marksOf(b), sumOf(a)+
 func add(_ string, v, sum int64) int64 { return combine(sum, v) }
 func step(v int64) int64               { return valueOf(bits.RotateLeft32(marksOf(v), 1), sumOf(v)+1) }
 
-func stepWithKey(k string, v int64) int64 { return combine(step(v), int64(k[0])) }
+func stepWithKey(k string, v int64) int64 {
+	if k == "" { // the key is null
+		return step(v)
+	}
+	return combine(step(v), int64(k[0]))
+}
 
 // coarse has only two values, so many updates of a row leave it as it is.
 func coarse(v int64) int64 { return valueOf(1<<(score(v)%2), 1) }

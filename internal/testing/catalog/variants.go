@@ -16,6 +16,7 @@ type variant struct {
 
 	isArriving    bool // it is of DrawArriving, so no table is read first
 	hasWrongDates bool
+	hasBadRecords bool // see DrawWithBadRecords
 
 	isWatched    bool     // see Case.IsWatched
 	defaultGrace int64    // that of NewStrict, if the node may leave its grace period out; else 0
@@ -169,7 +170,7 @@ func (n *node) chooseVariant(offer func(option string, isTaken bool, t traits)) 
 }
 
 // becomesTable reports whether the records of a stream reach a ToTable. A null may delete a row
-// there, and the models know no nulls in streams.
+// there, so it must be a record of the case: see addTombstones.
 func (n *node) becomesTable() bool {
 	return slices.ContainsFunc(n.children, func(m *node) bool {
 		return m.name == "Stream.ToTable" || (m.out == aStream || m.out == aSplit) && m.becomesTable()

@@ -23,8 +23,8 @@ const (
 var wrongBy = []int64{45_000, 45_000, 70_000, 180_000}
 
 // OnWire returns the records of a burst as a producer writes them. Among them are records that must
-// change no result, and that the models therefore do not know: nulls in streams, and times of the
-// future or wrong dates that MaxAhead or a filter drops.
+// change no result, and that the models therefore do not know: nulls in streams, times of the
+// future or wrong dates that MaxAhead or a filter drops, and the strays of badrecords.go.
 func (c *Case) OnWire(burst int) (all []Record) {
 	c.eachOnWire(func(i int, forms []Record) {
 		if i == burst {
@@ -44,7 +44,10 @@ func (c *Case) eachOnWire(f func(burst int, forms []Record)) {
 		dice := hash(string(r.Key), uint64(r.Time))
 		r.Time = c.timestampOf(n, r, moments[burst])
 		other := r
-		switch {
+		switch stray, hasStray := c.strays[index]; {
+		case hasStray:
+			other = stray
+			other.Time = c.timestampOf(n, stray, moments[burst])
 		case n.badInput == WrongClock && dice%3 == 0:
 			f(burst, withWrongDates(r, dice/3, isWitnessed[index]))
 			return
@@ -129,10 +132,14 @@ func (c *Case) timeOf(_ string, v int64) time.Time {
 	if marksOf(v) == wrongDate || marksOf(v) == trafficMarks {
 		return time.UnixMilli(liveEpoch + int64(sumOf(v)))
 	}
-	if at, isKnown := c.times[v]; isKnown {
+	switch at, isKnown := c.times[v]; {
+	case !isKnown:
+		return time.UnixMilli(c.newest)
+	case at == noTime:
+		return time.Time{}
+	default:
 		return time.UnixMilli(at)
 	}
-	return time.UnixMilli(c.newest)
 }
 
 func (c *Case) deriveTimes() {

@@ -93,6 +93,13 @@ func TestSimulation(t *testing.T) {
 		if *histories > 0 {
 			fmt.Print(c.coverage.String())
 		}
+		if kind == simulator.Faults && *histories > 0 {
+			report, lacking := c.coverage.Accounts()
+			fmt.Print(report)
+			if len(lacking) > 0 && c.isWhole() {
+				t.Errorf("these bad records or reasons have not occurred: %q", lacking)
+			}
+		}
 		if kind == simulator.Faults && c.isWhole() {
 			report, unexplained := c.coverage.KeptOut()
 			fmt.Print(report)

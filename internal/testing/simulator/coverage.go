@@ -21,6 +21,7 @@ type Coverage struct {
 	agedHistories           int
 	shapes, steps           counts // see Shapes and Steps
 	strict                  counts // see catalog.StrictOutcome
+	accounts                counts // see Accounts
 }
 
 type counts map[string]int
@@ -73,6 +74,7 @@ func (c *Coverage) Add(h *History, r Result) {
 	c.pairs.add(pairNames(h.Case.Pairs()))
 	c.moves.add(moves)
 	c.strict.add(r.Strict)
+	c.accounts.add(r.Accounts)
 	var tried, worked []string
 	note := func(name string, hasWorked bool) {
 		if tried = append(tried, name); hasWorked {

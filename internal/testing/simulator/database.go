@@ -59,7 +59,9 @@ func (d *database) hit(downFor time.Duration, lostAnswers int) {
 func (d *database) allRows() map[string][]string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return maps.Clone(d.rows)
+	rows := make(map[string][]string)
+	maps.Copy(rows, d.rows)
+	return rows
 }
 
 // connection is a driver.Connector, a driver.Conn and a driver.Tx.

@@ -28,6 +28,7 @@
 // # Where to look
 //
 //	simulations.go           what Faults and Repeats draw; the oracle of each simulation
+//	accounts.go              the records that the application has kept; counts of bad input
 //	history.go               what a seed draws, and what can be left out of it
 //	moves.go                 the table of moves, and the faults
 //	verbs.go, stalls.go      how a verb runs: twice, killed or cut off; how long it may pause tasks

@@ -50,6 +50,7 @@ type Result struct {
 	// With NewStrict: the nodes with state, and those of them that were compared with the reference.
 	Stateful, Compared int
 	Strict             catalog.StrictOutcome // empty unless the history is strict
+	Accounts           []string              // of Faults: see catalog.Case.Accounts
 }
 
 // run is a history under way.
@@ -65,6 +66,7 @@ type run struct {
 	producer     *kgo.Client
 	admin        *kadm.Client
 	outputs      *reader
+	kept         *reader // see readResults
 	database     database
 	versions     versions
 	isUnjudged   bool  // see versions
@@ -139,6 +141,9 @@ func Run(h *History, c Cluster, dir string) Result {
 	r := Result{Story: s.story, Commands: s.commands, Hits: s.net.heal(), Took: time.Since(s.began)}
 	r.Compared, r.Stateful = s.compared, s.stateful
 	r.Strict, r.IsVoid = s.strictOutcome, s.isVoid()
+	if h.Simulation == Faults && !r.IsVoid {
+		r.Accounts = h.Case.Accounts(s.keptRecords())
+	}
 	if s.isUnjudged {
 		r.Commands = append(r.Commands, "dualrun cutover of versions that differ, so later nodes are not judged")
 	}
@@ -163,6 +168,11 @@ func (s *run) run() (err error) {
 		return err
 	}
 	defer s.outputs.client.Close()
+	defer func() {
+		if s.kept != nil {
+			s.kept.client.Close()
+		}
+	}()
 
 	if s.Ages || s.has(backfillMove) {
 		s.noteShapes(drawn, "", true)
@@ -217,7 +227,7 @@ func (s *run) run() (err error) {
 }
 
 func (s *run) judgeStopped() error {
-	if _, err := s.read(s.outputs); err != nil || s.correction.Load() != nil {
+	if _, err := s.readResults(); err != nil || s.correction.Load() != nil {
 		return err
 	}
 	if err := s.judge(); !errors.Is(err, catalog.ErrMissing) { // nobody reads what the last commits send
@@ -332,7 +342,7 @@ func (s *run) settle() error {
 	began := time.Now()
 	verdict, changed, progress, wasCaughtUp := sync.OnceValue(s.judge), began, int64(-1), false
 	for s.sleep(2 * time.Second) {
-		hasNew, err := s.read(s.outputs)
+		hasNew, err := s.readResults()
 		if err != nil {
 			return err
 		}

@@ -46,7 +46,7 @@ var faultWeights = map[string]int{
 }
 
 func drawFaults(seed uint64) *History {
-	h, r := drawWithoutCommands(Faults, catalog.DrawExact(seed), seed)
+	h, r := drawWithoutCommands(Faults, catalog.DrawWithBadRecords(seed), seed)
 	if r.IntN(12) == 0 {
 		h.Settings.Backlog, h.Settings.StartsAfter = len(h.Case.Bursts), untilDatesPass
 	}
@@ -99,7 +99,7 @@ func (s *run) judge() error {
 	case s.isVoid():
 		return nil
 	case s.Simulation == Faults:
-		return s.Case.CheckExact(o.Outputs, o.Alerts, o.Backlog, o.Timing)
+		return s.Case.CheckExact(o.Outputs, s.keptRecords(), o.Alerts, o.Backlog, o.Timing)
 	case s.Simulation == Repeats:
 		return s.Case.CheckRepeated(o)
 	}

@@ -36,7 +36,8 @@ func (s *run) hitDatabase(r *rand.Rand) {
 func (s *run) sunkTopic() string { return s.topics(isOutput)[0] }
 
 // usesUpsert chooses between a sink of sqlsink.Upsert and one with a statement of its own.
-func (h *History) usesUpsert() bool { return h.Seed%2 == 0 }
+// Upsert rightly stops at a record without a key.
+func (h *History) usesUpsert() bool { return h.Seed%2 == 0 && !h.Case.HasNullKeys() }
 
 // attachSink returns the connections of an instance, which the caller must close.
 func (s *run) attachSink(a *kolk.App, in *process) *sql.DB {
@@ -85,6 +86,8 @@ func (s *run) checkSink() error {
 		for _, r := range records {
 			want[string(r.Key)] = append(want[string(r.Key)], s.rowText(r))
 		}
+		// Records without a key are in several partitions, and so have no order.
+		got[""], want[""] = slices.Sorted(slices.Values(got[""])), slices.Sorted(slices.Values(want[""]))
 		for key, rows := range got {
 			if len(rows) > len(want[key]) {
 				return fmt.Errorf("for key %q the database has %v, want %v", key, rows, want[key])
