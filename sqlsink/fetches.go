@@ -9,6 +9,8 @@ import (
 	"unsafe"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/cluster/fetch"
 )
 
 // Each partition has a client, and a broker sends it at least one whole batch, whatever it asks
@@ -110,7 +112,9 @@ type fetcher struct {
 	cl         *kgo.Client
 	budget     *budget
 	expansion  *expansion
-	hasOwnSize bool // the program has set the size of a fetch
+	sizer      *fetch.Sizer
+	maxBytes   int32 // of a request, by the client's settings
+	hasOwnSize bool  // the program has set the size of a fetch
 
 	queue      []*kgo.Record // polled, and not yet handed out
 	left       int64         // records of the current fetch that are still in the client
@@ -122,15 +126,17 @@ type fetcher struct {
 
 // newFetcher returns one with a client of its own, which the caller must close.
 func (m *member) newFetcher() (*fetcher, error) {
-	e := new(expansion)
+	e, sizer := new(expansion), new(fetch.Sizer)
 	cl, err := m.client(kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.KeepControlRecords(), // the offset must pass markers, or their deletion would look like a loss
-		kgo.WithHooks(e))
+		kgo.WithHooks(e, sizer))
 	if err != nil {
 		return nil, err
 	}
-	hasOwnSize := cl.OptValue(kgo.FetchMaxPartitionBytes) != int32(minFetch)
-	return &fetcher{cl: cl, budget: &m.budget, expansion: e, hasOwnSize: hasOwnSize}, nil
+	all, each := cl.OptValue(kgo.FetchMaxBytes).(int32), cl.OptValue(kgo.FetchMaxPartitionBytes).(int32)
+	sizer.Resize(cl, all, each)
+	return &fetcher{cl: cl, budget: &m.budget, expansion: e, sizer: sizer, maxBytes: all,
+		hasOwnSize: each != minFetch}, nil
 }
 
 func (f *fetcher) close() {
@@ -235,8 +241,7 @@ func (f *fetcher) hasShareExpired() bool {
 
 func (f *fetcher) resize(size int32) {
 	if !f.hasOwnSize {
-		ofRequest := f.cl.OptValue(kgo.FetchMaxBytes).(int32)
-		f.cl.UpdateFetchMaxBytes(ofRequest, min(size, ofRequest)) // some brokers refuse a larger one
+		f.sizer.Resize(f.cl, f.maxBytes, size)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/internal/instance"
 )
@@ -127,4 +128,14 @@ func TestStoppedWaitLeavesTheBudgetWhole(t *testing.T) {
 			t.Errorf("%d bytes are used, and %d wait", b.used, len(b.waiting))
 		}
 	})
+}
+
+func TestThrottledFetchesBecomeSmaller(t *testing.T) {
+	f := testFetcher(t, testMember(kgo.FetchMaxBytes(maxFetch)))
+	f.sizer.OnBrokerE2E(kgo.BrokerMetadata{}, int16(kmsg.Fetch), kgo.BrokerE2E{BytesRead: 25})
+	f.sizer.OnBrokerThrottle(kgo.BrokerMetadata{}, time.Second, true)
+	f.resize(maxFetch)
+	if got := f.cl.OptValue(kgo.FetchMaxPartitionBytes); got != int32(maxFetch/2) {
+		t.Errorf("the limit is %v, want %v", got, maxFetch/2)
+	}
 }

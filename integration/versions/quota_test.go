@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"flag"
+	"fmt"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -34,6 +35,13 @@ func (b *bed) setQuota(clientID, key string, rate float64) {
 	b.ok(altered[0].Err)
 }
 
+// committed returns the sum of the application's committed offsets.
+func (b *bed) committed() (sum int64) {
+	offsets, _ := b.adm.FetchOffsets(b.Context(), b.name)
+	offsets.Each(func(o kadm.OffsetResponse) { sum += o.At })
+	return sum
+}
+
 func TestCopyUnderAQuota(t *testing.T) {
 	const clientID, partitions = "throttled", 12
 	b := newBed(t, kafka.Start(t, 1))
@@ -58,10 +66,7 @@ func TestCopyUnderAQuota(t *testing.T) {
 		func(builder *topology.Builder) { builder.Stream(texts("in")).To(texts("out")) })
 	least := time.Duration(len(records)) * time.Millisecond
 	wait.For{What: "the copy", Limit: patience + 2*least, Every: time.Second}.RequireTrue(t, func() bool {
-		var next int64
-		offsets, _ := b.adm.FetchOffsets(t.Context(), b.name)
-		offsets.Each(func(o kadm.OffsetResponse) { next += o.At })
-		return next == int64(len(records))
+		return b.committed() == int64(len(records))
 	})
 	took := time.Since(began)
 	b.ok(stop())
@@ -126,6 +131,41 @@ func TestRestoreUnderAQuota(t *testing.T) {
 	}
 	b.ok(stop())
 	if took < 10*time.Second {
+		t.Error("the quota has not applied")
+	}
+}
+
+// Another consumer takes 100 kB/s of a fetch quota of 500 kB/s. The rest carries the backlog of
+// 30 MB in 75 s, but never lets a fetch of 5 MB through.
+func TestBacklogUnderAQuota(t *testing.T) {
+	const clientID, partitions, count, recordBytes = "throttled", 24, 3000, 10_000
+	b := newBed(t, kafka.Start(t, 1))
+	b.ok(b.cluster.CreateTopics(t.Context(), partitions, "in"))
+	b.ok(b.cluster.CreateTopics(t.Context(), 1, "out", "other"))
+	for i := range count {
+		r := &kgo.Record{Topic: "in", Key: []byte(strconv.Itoa(i)), Value: noise(recordBytes)}
+		b.ok(b.cl.ProduceSync(t.Context(), r).FirstErr())
+	}
+	b.setQuota(clientID, "consumer_byte_rate", 500_000)
+	consumed, stopOther := b.consumeSteadily(clientID, "other", 100_000)
+	defer stopOther()
+	b.until("the other consumer to fill the quota's window", func() bool { return consumed.Load() >= 12*100_000 })
+
+	began := time.Now()
+	_, stop := b.start(kolk.Config{Brokers: b.cluster.Seeds(), StateDir: t.TempDir(), Memory: 512 << 20,
+		Kafka: []kgo.Opt{kgo.ClientID(clientID)}}, func(builder *topology.Builder) {
+		builder.Stream(texts("in")).MapValues(func(v string) string { return strconv.Itoa(len(v)) }).To(texts("out"))
+	})
+	wait.For{What: "the end of the backlog", Limit: 5 * time.Minute, Every: time.Second}.Require(t, func() error {
+		if n := b.committed(); n != count {
+			return fmt.Errorf("%d of %d records are committed", n, count)
+		}
+		return nil
+	})
+	took := time.Since(began)
+	t.Logf("the backlog has ended after %v", took)
+	b.ok(stop())
+	if took < 30*time.Second {
 		t.Error("the quota has not applied")
 	}
 }

@@ -1,5 +1,6 @@
-// Package fetch sends the fetch requests that kolk makes past a client's consumer. It imports
-// nothing of kolk, so that package changelog can use it too.
+// Package fetch sends the fetch requests that kolk makes past a client's consumer, and fits all
+// fetches to the quotas of the brokers. It imports nothing of kolk, so that package changelog can
+// use it too.
 //
 // A broker answers a fetch that would exceed a quota with a pause, and with no partitions at all
 // (KIP-219). It measures over about ten seconds. So the same request fails again and again if it

@@ -23,7 +23,7 @@ import (
 
 // Config is what a Fetcher needs from its worker.
 type Config struct {
-	// Client returns the worker's client. It must have the hook of Fetcher.Hook.
+	// Client returns the worker's client. It must have the option Fetcher.Hooks.
 	Client func() *kgo.Client
 	// Uptime returns the time that the queues go by, in milliseconds.
 	Uptime func() int64
@@ -92,8 +92,8 @@ func New(c Config) *Fetcher {
 		omitted: omissions{queues: make(map[*queue]bool)}}
 }
 
-// Hook returns the hook through which the client reports the batches that it has fetched.
-func (f *Fetcher) Hook() kgo.Hook { return &f.sizes.expansion }
+// Hooks returns the hooks through which the client reports its batches and throttles.
+func (f *Fetcher) Hooks() kgo.Opt { return kgo.WithHooks(&f.sizes.expansion, &f.sizes.sizer) }
 
 // Add begins to fetch the inputs of a reader, from the ends of its queues.
 func (f *Fetcher) Add(r Reader, inputs []Input) {

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/fetch"
 )
 
 // A fetch is limited in bytes as the broker stores them, and a queue in bytes of memory. Small
@@ -86,6 +87,7 @@ type sizes struct {
 	configured fetchSizes // by the client's settings
 	shared     fetchSizes // also by the number of inputs
 	expansion  expansion
+	sizer      fetch.Sizer // lowers them further under a quota
 }
 
 // share takes the limits that follow from the number of inputs.
@@ -121,6 +123,6 @@ func (f *Fetcher) fitFetches() {
 		return
 	}
 	sizes := f.sizes.fitting(f.expectedShare() / 2)
-	f.config.Client().UpdateFetchMaxBytes(sizes.all, sizes.each)
-	f.session.update(sizes.each, f.sizes.expansion.takeLargest())
+	each := f.sizes.sizer.Resize(f.config.Client(), sizes.all, sizes.each)
+	f.session.update(each, f.sizes.expansion.takeLargest())
 }

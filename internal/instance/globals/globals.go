@@ -18,6 +18,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/fetch"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -108,12 +109,16 @@ func (g *Tables) connect() (err error) {
 			}
 		}
 	}
+	const fetchBytes = 8 << 20
+	sizer := new(fetch.Sizer)
 	g.client, err = kgo.NewClient(append(g.env.Cluster.Options("globals"), kgo.ConsumePartitions(from),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), // a query may wait for the end of a topic
-		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchMaxWait(500*time.Millisecond), kgo.FetchMaxBytes(8<<20))...)
+		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchMaxWait(500*time.Millisecond),
+		kgo.FetchMaxBytes(fetchBytes), kgo.WithHooks(sizer))...)
 	if err != nil {
 		return fmt.Errorf("kolk: make a Kafka client for global tables: %w", err)
 	}
+	sizer.Resize(g.client, fetchBytes, g.client.OptValue(kgo.FetchMaxPartitionBytes).(int32))
 	return nil
 }
 

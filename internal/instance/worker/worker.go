@@ -199,7 +199,7 @@ func (w *Worker) clientOptions() []kgo.Opt {
 	}, append(w.env.Cluster.Options(fmt.Sprintf("worker-%d", w.index)),
 		kgo.MetadataMinAge(20*time.Millisecond), // also the wait for markers of the last transaction
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
-		kgo.KeepControlRecords(), kgo.WithHooks(w.sink.quota, w.fetcher.Hook())))
+		kgo.KeepControlRecords(), kgo.WithHooks(w.sink.quota), w.fetcher.Hooks()))
 	opts = w.sink.batches.Options(opts)
 	if len(w.env.Graph.Anchors()) > 0 {
 		// In a session, the client repeats the fetch of a deleted topic without a pause or an error.

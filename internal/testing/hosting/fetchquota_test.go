@@ -163,3 +163,50 @@ func TestRestoreThatStandsStillHasANotice(t *testing.T) {
 		})
 	})
 }
+
+// What is free of the quota would carry the backlog in 30 s, but never the 5 MB of one fetch.
+func TestBacklogEndsUnderAFetchQuota(t *testing.T) {
+	const partitions, count, bytes = 12, 240, 50_000
+	tablesAndGlobalTables(t, func(t *testing.T, isGlobal bool) {
+		onProfile(t, apptest.MSKProvisioned, 1, func(w *rented) {
+			w.Create("rows", partitions, "cleanup.policy", "compact")
+			var rows store.KeyValueHandle[string, string]
+			w.declare = func(b *topology.Builder) {
+				if isGlobal {
+					rows = b.GlobalTable("rows", textTopic("rows"), store.FiniteKeys(count)).Store()
+				} else {
+					rows = b.Table("rows", textTopic("rows"), store.FiniteKeys(count), topology.SourceIsChangelog()).Store()
+				}
+			}
+			producer, err := kgo.NewClient(kgo.SeedBrokers(w.Fake.ListenAddrs()...), kgo.Dialer(w.Net.DialContext),
+				kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(2*bytes))
+			w.OK(err)
+			defer producer.Close()
+			quota := &apptest.Quota{BytesPerSecond: 500_000}
+			quota.Take(100_000)
+			w.WrapConn = apptest.Link{FetchQuota: quota}.Wrap
+			c := w.config()
+			c.Memory, c.Workers = 512<<20, 1
+			reader := w.start(c).Ready().App.Store(rows)
+
+			var backlog []*kgo.Record
+			for i := range count {
+				backlog = append(backlog, &kgo.Record{Topic: "rows", Key: fmt.Append(nil, i), Value: make([]byte, bytes)})
+			}
+			w.OK(producer.ProduceSync(w.T.Context(), backlog...).FirstErr())
+			began, found := time.Now(), 0
+			for found < count && time.Since(began) < 90*time.Second {
+				w.Wait(5 * time.Second)
+				for ; found < count; found++ {
+					if value, _, _ := reader.Get(w.T.Context(), fmt.Sprint(found)); len(value) != bytes {
+						break
+					}
+				}
+			}
+			if took := time.Since(began); found < count || took < 15*time.Second {
+				t.Errorf("the first %d of %d rows have come after %v", found, count, took)
+			}
+			t.Log("ended after", time.Since(began))
+		})
+	})
+}
