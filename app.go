@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
@@ -76,7 +77,7 @@ func New(t *topology.Topology, c Config) (*App, error) {
 		hooks: hooks, status: report.NewStatus(hooks.forStatus(), c.Logger)}
 	a.queries = query.New(query.Config{
 		Application: c.Application, Graph: g, Instance: a.running, Transport: serve.Config(c.HTTP).Client(),
-		Log: c.Logger, LogKeys: c.HTTP.LogKeys, MaxIdle: c.MaxIdle,
+		Log: c.Logger, LogKeys: c.HTTP.LogKeys, MaxIdle: c.MaxIdle, MoveWithin: query.MoveWithin,
 	})
 	current := func() *instance.Instance { return instanceOf(a) }
 	if c.HTTP.WriteToken != "" {
@@ -165,7 +166,8 @@ func (a *App) run(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("kolk: start the HTTP server: %w", err)
 	}
-	defer server.Close()
+	var stopBy time.Time // stays zero after an error
+	defer func() { a.closeServer(server, stopBy) }()
 	defer stopFailover()
 	defer a.queries.Stop()
 	defer host.Of(a).StartBeside(ctx)()
@@ -194,6 +196,8 @@ func (a *App) run(ctx context.Context) (err error) {
 	in.Join() // after the Store, or WaitReady could return while queries still fail
 	select {
 	case <-ctx.Done():
+		stopBy = time.Now().Add(a.config.CloseTimeout)
+		a.queries.Callers.Leave()
 		err = drain()
 	case err = <-in.Err():
 	}
@@ -296,8 +300,12 @@ func (a *App) Store[R any](h store.Queryable[R]) R {
 //
 // The routes that package cli adds never conflict with yours. Your pattern wins if it names a
 // segment, as /metrics does. A pattern of wildcards alone, such as /, gets all other requests.
+//
+// A stopping App lets your handlers finish within Config.CloseTimeout. After its drain, they can
+// read stores for another sixth of what is left of that time, and then get ErrClosed.
 func (a *App) Handle(pattern string, h http.Handler) {
-	a.routes = append(a.routes, serve.Route{Pattern: pattern, Handler: serve.Logged(h, a.config.Logger)})
+	h = a.queries.Callers.Track(serve.Logged(h, a.config.Logger))
+	a.routes = append(a.routes, serve.Route{Pattern: pattern, Handler: h})
 }
 
 // Handler returns the handler through which other instances, and people with curl, read the state
@@ -342,7 +350,8 @@ func (a *App) Handle(pattern string, h http.Handler) {
 //   - 404: the store or the entry is missing, or only its operator reads the store.
 //   - 413: the query is too large.
 //   - 502: the key's owner does not respond.
-//   - 503: the task is restoring or moving, or too many queries are in flight.
+//   - 503: the task is still restoring or moving after five seconds, or too many queries are in
+//     flight.
 //   - 504: the query has taken 30 seconds, or with a token as long as store.After allows.
 //   - 508: the request was forwarded twice.
 func (a *App) Handler() http.Handler {

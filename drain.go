@@ -3,9 +3,11 @@ package kolk
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/internal/instance/serve"
 )
 
 // withDrain returns the context of Run for the instance, and a function that drains the instance
@@ -43,4 +45,14 @@ func (a *App) withDrain(ctx context.Context) (_ context.Context, drain func() er
 		a.status.Set(report.Stopping, "answering the callers that wait")
 		return in.AnswerCallers(draining, a.queries.Callers.AreWaiting)
 	}
+}
+
+// closeServer gives the user's handlers until stopBy. Others are not worth that wait, such as the
+// download of a peer, or a connection on which a browser has sent nothing yet.
+func (a *App) closeServer(server *serve.Server, stopBy time.Time) {
+	if a.queries.Callers.HaveRequests() {
+		server.CloseWithin(time.Until(stopBy))
+		return
+	}
+	server.Close()
 }

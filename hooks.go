@@ -13,7 +13,8 @@ import (
 
 // Hooks are functions that an App calls when something happens. Any of them may be nil. The App
 // waits for a function to return, so it must be quick. Several goroutines may call a function at
-// the same time.
+// the same time. A read of a store waits for seconds while its task is not running, so in a hook
+// give it a short timeout.
 //
 // A panic in a function ends Run with an error, and its stack is logged. After a panic in OnState,
 // OnTask, OnRestore, OnCommit or OnCheckpoint, the App first commits and hands over its tasks. If

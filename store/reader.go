@@ -12,7 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/state/element"
 )
 
-// Errors of readers for a partition that cannot answer now. Wait a little, and ask again.
+// Errors of readers for a partition that has not answered for some seconds. Ask again later.
 var (
 	// ErrRestoring means that an instance has taken over the partition and is restoring its state,
 	// or that this instance has not joined the group yet.
@@ -49,8 +49,11 @@ type Owner struct {
 // entries that are not on disk yet, so frequent loops slow processing down. An instance serves up
 // to 64 scans at a time, and refuses more with ErrBusy.
 //
-// A read does not wait for a restore or a move, but fails with ErrRestoring or ErrMoved. To wait
-// before your first read, call kolk.App.WaitReady.
+// While a partition moves, is being restored or cannot be reached, a read waits and tries again. It
+// fails with ErrMoved, ErrRestoring or ErrUnreachable after five seconds, or when ctx ends. It
+// fails at once if 4,096 others are waiting, or if a loop has already seen entries of that
+// partition. Owner does not wait. Nor does a read before the App has connected to the brokers, so
+// call kolk.App.WaitReady first.
 type KeyValueReader[K comparable, V any] interface {
 	// Get returns the value and whether there is one.
 	Get(ctx context.Context, key K) (V, bool, error)

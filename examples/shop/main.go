@@ -108,7 +108,7 @@ func shop() (*topology.Topology, store.KeyValueHandle[string, int64], error) {
 func total(totals store.KeyValueReader[string, int64]) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		cents, _, err := totals.Get(r.Context(), r.PathValue("id"))
-		if err != nil { // often the state is on its way to another instance
+		if err != nil { // for example during a long restore
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}

@@ -68,6 +68,7 @@ type Config struct {
 	Application string
 	Graph       *graph.Graph
 	MaxIdle     time.Duration // see kolk.Config
+	MoveWithin  time.Duration // see the constant; with 0, a query does not wait
 	// Instance returns the running instance, or the reason why there is none.
 	Instance  func() (Instance, error)
 	Transport http.RoundTripper // for requests to other instances
@@ -87,7 +88,7 @@ type Service struct {
 	// Callers are those whom a planned stop waits for.
 	Callers Callers
 
-	ranges, lateRanges, fetches, waiters, watchers, awaits, polls limit
+	ranges, lateRanges, fetches, waiters, delayed, watchers, awaits, polls limit
 
 	fetching chan struct{} // has an element for each of the fetches that is being answered
 
@@ -131,6 +132,7 @@ func New(cfg Config) *Service {
 		fetches:    limit{most: mostWaiters, what: "queries of one key or prefix"},
 		fetching:   make(chan struct{}, mostFetching),
 		waiters:    limit{most: mostWaiters, what: "queries with a token"},
+		delayed:    limit{most: mostWaiters, what: "queries that wait for a task"},
 		watchers:   limit{most: mostWatchers, what: "watchers"},
 		polls:      limit{most: mostPolls, what: "watchers of other instances"},
 		awaits:     limit{most: mostPolls, what: "tokens of other instances"}}
@@ -223,6 +225,14 @@ func (v view) tasksOf(sub *graph.Sub) (n int32) {
 }
 
 func (v view) Ask(ctx context.Context, partition int32, q *state.Question, visit func(state.Found) bool) error {
+	if q.Seen != nil { // a watcher tries again by itself
+		endRequest(ctx)
+		return v.askOnce(ctx, partition, q, visit)
+	}
+	return v.askPatiently(ctx, partition, q, visit)
+}
+
+func (v view) askOnce(ctx context.Context, partition int32, q *state.Question, visit func(state.Found) bool) error {
 	in, err := v.s.cfg.Instance()
 	if err != nil {
 		return err

@@ -286,11 +286,14 @@ func (c Config) reach(a net.Addr) string {
 func (s *Server) URL() string { return s.url }
 
 // Close ends the server. Handlers get a second to tell their clients that the App has stopped.
-func (s *Server) Close() {
+func (s *Server) Close() { s.CloseWithin(0) }
+
+// CloseWithin is Close for handlers that may take longer than a second.
+func (s *Server) CloseWithin(d time.Duration) {
 	if s.done == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), max(d, time.Second))
 	defer cancel()
 	if s.http.Shutdown(ctx) != nil {
 		_ = s.http.Close()

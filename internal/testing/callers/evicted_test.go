@@ -3,6 +3,7 @@
 package callers
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
@@ -45,7 +46,9 @@ func TestEvictedInstanceAnswersNoQueryUntilTheGroupAssignsAgain(t *testing.T) {
 			w.send(a, in, "other", "new")
 			w.Wait(time.Second)
 			for i := range 12 { // also in the tasks of the worker that has not committed
-				if _, err := w.get(a, w.rows, "", fmt.Sprint("k", i)); !errors.Is(err, want) {
+				ctx, cancel := context.WithTimeout(w.T.Context(), time.Millisecond) // or it waits for the new assignment
+				defer cancel()
+				if _, _, err := a.App.Store(w.rows).Get(ctx, fmt.Sprint("k", i)); !errors.Is(err, want) {
 					t.Errorf("after %s, k%d: %v, want %v", code.Message, i, err, want)
 				}
 			}
