@@ -80,3 +80,16 @@ func TestNoStateDirNeeded(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestStoresWhoseFoldersDifferOnlyInCase(t *testing.T) {
+	for second, isRefused := range map[string]bool{"Means": true, "sums": false} {
+		b := topology.NewUnordered()
+		b.DefaultJSON()
+		b.Table("means", topology.JSONTopic[int]("a"), store.FiniteKeys(1)).Store()
+		b.Table(second, topology.JSONTopic[int]("b"), store.FiniteKeys(1)).Store()
+		err := checkFolders(graph.GraphOf(built(t, b)))
+		if (err != nil) != isRefused || isRefused && !strings.Contains(err.Error(), `"means" and "Means"`) {
+			t.Errorf("beside %s: %v", second, err)
+		}
+	}
+}

@@ -3,6 +3,9 @@ package kolk
 import (
 	"errors"
 	"fmt"
+	"runtime"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
@@ -10,6 +13,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -37,6 +41,9 @@ func (c *Config) validate(g *graph.Graph) error {
 	if name := onDisk(g); c.StateDir == "" && name != "" {
 		f.add("StateDir is empty, but store %q is kept on disk; "+
 			"give a folder, or declare the store with store.InMemory", name)
+	}
+	if runtime.GOOS == "windows" || runtime.GOOS == "darwin" {
+		f = append(f, checkFolders(g))
 	}
 	if c.Guarantee != ExactlyOnce && c.Guarantee != AtLeastOnce {
 		f.add("Guarantee is %d; use ExactlyOnce or AtLeastOnce", c.Guarantee)
@@ -116,6 +123,31 @@ func onDisk(g *graph.Graph) string {
 		}
 	}
 	return ""
+}
+
+// checkFolders returns an error if two stores would share a folder on a file system that ignores
+// case.
+func checkFolders(g *graph.Graph) error {
+	var tasks, globals []string
+	for _, s := range g.Subs {
+		if slices.ContainsFunc(s.Stores, func(d *state.Decl) bool { return !d.InMemory }) {
+			tasks = append(tasks, s.Folder)
+		}
+	}
+	for _, t := range g.Globals {
+		if !t.Store.InMemory {
+			globals = append(globals, t.Store.Name)
+		}
+	}
+	for _, names := range [][]string{tasks, globals} {
+		for i, name := range names {
+			if j := slices.IndexFunc(names[:i], func(other string) bool { return strings.EqualFold(name, other) }); j >= 0 {
+				return fmt.Errorf("kolk: the stores %q and %q would share a folder, because this system ignores case "+
+					"in file names; rename one of them", names[j], name)
+			}
+		}
+	}
+	return nil
 }
 
 func (c *Config) validateBudgets(f *faults) {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"runtime"
 	"strings"
 	"time"
 
@@ -25,10 +26,14 @@ const segmentBytes = "1048576"
 // system closes this input at the latest when the demo has ended.
 func serveBroker(dir string, in io.Reader, out io.Writer) error {
 	signal.Ignore(os.Interrupt) // Ctrl-C is for the job, which needs its broker to end well
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.DataDir(dir),
+	opts := []kfake.Opt{kfake.NumBrokers(1),
 		kfake.BrokerConfigs(map[string]string{"log.segment.bytes": segmentBytes,
 			// Unlike Kafka's, this cleaner moves the first offset of a changelog, which looks like a loss.
-			"log.cleaner.backoff.ms": "1000000000000"}))
+			"log.cleaner.backoff.ms": "1000000000000"})}
+	if runtime.GOOS != "windows" { // kfake renames files that it has open, which Windows refuses
+		opts = append(opts, kfake.DataDir(dir))
+	}
+	cluster, err := kfake.NewCluster(opts...)
 	if err != nil {
 		return fmt.Errorf("start a broker in %s: %w", dir, err)
 	}
