@@ -1,13 +1,18 @@
-# The image of examples/shop, for the files in kubernetes/. In the root of the repository:
+# The image of a kolk service, for the files in kubernetes/: see "Build an image" in docs/operations.md. For
+# examples/shop, run this in the root of the repository:
 #
-#     docker build -f deploy/Dockerfile -t example.com/shop:1 .
+#     docker build -f deploy/Dockerfile --build-arg MAIN=examples/shop -t example.com/shop:1 .
 
-FROM golang:1.27.3 AS build
+# The compiler runs on this machine's own processor, whichever --platform the image is for.
+FROM --platform=$BUILDPLATFORM golang:1.27.3 AS build
+# The folder of package main.
+ARG MAIN=.
+ARG TARGETARCH
 WORKDIR /src
 # The copy includes .git, from which Go stamps the commit into the binary.
 COPY . .
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \
-    CGO_ENABLED=0 go build -C examples -tags timetzdata -o /image/shop ./shop
+    CGO_ENABLED=0 GOARCH=$TARGETARCH go build -C "$MAIN" -tags timetzdata -o /image/shop .
 RUN mkdir /image/state /image/tmp
 
 FROM scratch

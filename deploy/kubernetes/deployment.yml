@@ -36,6 +36,7 @@ spec:
       securityContext: # with that of the container, it passes the Pod Security standard "restricted"
         runAsNonRoot: true
         runAsUser: 65532 # the user of ../Dockerfile
+        runAsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: shop
@@ -54,17 +55,21 @@ spec:
             - {name: http, containerPort: 8080}
           startupProbe:
             httpGet: {path: /startupz, port: http}
+            timeoutSeconds: 5
             periodSeconds: 5
             failureThreshold: 60
           livenessProbe:
             httpGet: {path: /livez, port: http}
+            timeoutSeconds: 15 # a busy node is no reason for a restart
             periodSeconds: 20
             failureThreshold: 3
           readinessProbe:
             httpGet: {path: /readyz, port: http}
+            timeoutSeconds: 5
             periodSeconds: 5
           securityContext:
             allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           resources:
             requests: {cpu: "2", memory: 2Gi}
@@ -73,8 +78,11 @@ spec:
             limits: {cpu: "2", memory: 2Gi} # workers and memory follow them: see docs/operations.md
           volumeMounts:
             - {name: state, mountPath: /state}
+            - {name: tmp, mountPath: /tmp}
       volumes:
         - name: state # for tasks, standbys and warm-ups
+          emptyDir: {}
+        - name: tmp # for commands such as reconcile
           emptyDir: {}
 ---
 apiVersion: policy/v1

@@ -30,6 +30,7 @@ spec:
           securityContext:
             runAsNonRoot: true
             runAsUser: 65532 # only the owner can read a savepoint
+            runAsGroup: 65532
             fsGroup: 65532
             fsGroupChangePolicy: OnRootMismatch
             seccompProfile: {type: RuntimeDefault}
@@ -49,6 +50,7 @@ spec:
                   ls -r | grep '^nightly-[0-9]*T[0-9]*Z$' | tail -n +14 | xargs rm -rf
               securityContext:
                 allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
                 capabilities: {drop: [ALL]}
               resources:
                 requests: {cpu: 100m, memory: 64Mi}
@@ -63,6 +65,7 @@ spec:
                 - {name: KOLK_BROKERS, value: "kafka:9092"}
               securityContext:
                 allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
                 capabilities: {drop: [ALL]}
               resources:
                 requests: {cpu: "1", memory: 1Gi}

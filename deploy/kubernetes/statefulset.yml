@@ -5,8 +5,8 @@ kind: Service
 metadata:
   name: shop
 spec:
-  clusterIP: None # each pod gets a name in DNS
-  publishNotReadyAddresses: true # a pod that warms up or drains still answers for its tasks
+  clusterIP: None # ../prometheus/scrape.yml finds each pod in DNS
+  publishNotReadyAddresses: true # a pod that warms up or drains has metrics too
   selector: {app: shop}
   ports:
     - {name: http, port: 8080}
@@ -35,21 +35,22 @@ spec:
       securityContext: # with that of the container, it passes the Pod Security standard "restricted"
         runAsNonRoot: true
         runAsUser: 65532 # the user of ../Dockerfile
+        runAsGroup: 65532
         fsGroup: 65532 # lets that user write to the volume
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: shop
           image: example.com/shop:1 # built by ../Dockerfile
-          args: ["-listen=:8080", "-url=http://$(POD_NAME).shop:8080", "-state-dir=/state", "-standbys=1"]
+          args: ["-listen=:8080", "-url=http://$(POD_IP):8080", "-state-dir=/state", "-standbys=1"]
           env:
-            - name: POD_NAME
-              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_IP # not its name: after a restart, DNS has the old address for a while
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - name: KOLK_INSTANCE_ID # a static member gets its tasks back after a restart
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: KOLK_HTTP_METRICS_TOKEN # see ../prometheus/scrape.yml
               valueFrom: {secretKeyRef: {name: shop-metrics, key: token}}
-            - name: KOLK_HTTP_TOKEN # for queries, the page and the command line
+            - name: KOLK_HTTP_TOKEN # for queries, the web UI and the command line
               valueFrom: {secretKeyRef: {name: shop, key: token}}
             - {name: KOLK_HTTP_COPY_STORES, value: "true"} # an empty disk is filled from another pod
             - {name: KOLK_BROKERS, value: "kafka:9092"}
@@ -57,17 +58,21 @@ spec:
             - {name: http, containerPort: 8080}
           startupProbe:
             httpGet: {path: /startupz, port: http}
+            timeoutSeconds: 5
             periodSeconds: 5
             failureThreshold: 60
           livenessProbe:
             httpGet: {path: /livez, port: http}
+            timeoutSeconds: 15 # a busy node is no reason for a restart
             periodSeconds: 20
             failureThreshold: 3
           readinessProbe:
             httpGet: {path: /readyz, port: http}
+            timeoutSeconds: 5
             periodSeconds: 5
           securityContext:
             allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           resources:
             requests: {cpu: "2", memory: 2Gi}
@@ -76,6 +81,10 @@ spec:
             limits: {cpu: "2", memory: 2Gi} # workers and memory follow them: see docs/operations.md
           volumeMounts:
             - {name: state, mountPath: /state}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - name: tmp # for commands such as reconcile
+          emptyDir: {}
   volumeClaimTemplates:
     - metadata:
         name: state

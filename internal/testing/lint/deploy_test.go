@@ -21,6 +21,9 @@ func TestManifestsHaveWhatAServiceNeeds(t *testing.T) {
 		for what, line := range map[string]string{
 			"a CPU request":                        `requests: \{cpu: `,
 			"the setting of the brokers":           `- \{name: KOLK_BROKERS, `,
+			"a patient liveness probe":             `httpGet: \{path: /livez, .*\n *timeoutSeconds: `,
+			"a /tmp that commands can write":       `- \{name: tmp, mountPath: /tmp\}`,
+			"a URL that needs no DNS":              `args: .*-url=http://\$\(POD_IP\):`,
 			"a CPU limit":                          `limits: \{cpu: `,
 			"a budget of disruptions":              `kind: PodDisruptionBudget`,
 			"an environment without service links": `enableServiceLinks: false`,
@@ -79,6 +82,8 @@ func TestPodsAreRestrictedAndCanWriteTheirVolumes(t *testing.T) {
 		for line, want := range map[string]int{
 			"runAsNonRoot: true":                     1,
 			"runAsUser: " + user[1]:                  1,
+			"runAsGroup: " + user[2]:                 1,
+			"readOnlyRootFilesystem: true":           containers,
 			"fsGroup: " + user[2]:                    claims,
 			"seccompProfile: {type: RuntimeDefault}": 1,
 			"allowPrivilegeEscalation: false":        containers,
