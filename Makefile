@@ -25,7 +25,7 @@ FAST = -toolexec 'env GOGC=400 GOMEMLIMIT=3GiB'
 FLIGHTS = echo 'Compiling the demo. The first time, this takes a few minutes.' && cd examples && go run $(FAST) ./flights
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live site bundle page parity bench network scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills tutorial examples reconcile statebench damage verify bank calls plans cutovers brokers oldoffsets upgrade savepoints smoke history pause takeover soak clean campaign release installs measuring properties mixed backlog oldexamples slowrace starts
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live site bundle page parity bench network scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills tutorial examples reconcile statebench damage verify bank calls plans cutovers brokers oldoffsets upgrade savepoints smoke history pause takeover soak clean campaign release installs measuring properties mixed backlog oldexamples slowrace starts platforms
 
 ##@ Daily work
 
@@ -81,7 +81,7 @@ clean: ## remove what builds and tests left here and in Go's test cache; jars st
 ##@ The campaign, and other long checks
 
 campaign: ## the long checks with new seeds, for hours; resumes (ONLY=soak,chaos selects; KEEP=1: passes of earlier commits count; NEW=1: start over)
-	@$(if $(ONLY),,.ci/tools cc java javac mvn kcat curl python3 pip venv initdb mariadbd pgbouncer node npm chromium)
+	@$(if $(ONLY),,.ci/tools cc java javac mvn kcat curl python3 pip venv initdb mariadbd pgbouncer node npm chromium $(if $(filter Linux,$(shell uname)),qemu-aarch64))
 	@cd integration && go build -o ../bin/campaign ./cmd/campaign
 	@[ ! -t 0 ] || export NO_SUDO=1; bin/campaign -only '$(ONLY)' $(if $(KEEP),-keep) $(if $(NEW),-new)
 
@@ -152,9 +152,13 @@ examples: ## the example programs of a count, a window, a join, a deduplication 
 	@.ci/tools java javac mvn cc
 	@cd integration && go test -tags drills -vet=off -count 1 -run 'TestExamples|TestNightly' ./drills
 
-brokers: ## demo, kill test and ACLs on Kafka VERSIONS=3.4.1,3.9.1,4.2.2,4.4.0; a partition without a leader, ROUNDS=10 times, on LEADERLESS=4.2.2,4.3.1,4.4.0; a copy and a restore under a quota
+brokers: ## demo, kill test and ACLs on Kafka VERSIONS=3.4.1,3.9.1,4.2.2,4.4.0; a partition without a leader, ROUNDS=10 times, on LEADERLESS=4.2.2,4.3.1,4.4.0; a copy, a backlog and a restore under a quota; queries in a rolling update
 	@.ci/tools java javac mvn
 	@cd integration && go test -tags brokers -vet=off -count 1 -v -timeout 3h ./versions -versions '$(VERSIONS)' -leaderless '$(LEADERLESS)' -rounds $(ROUNDS)
+
+platforms: ## validates deploy/kubernetes with a real API server; runs the demo and the tests of storage and serdes on ARM64, under QEMU (Linux; needs micromamba; ARGS='-run Manifests': a part)
+	@.ci/tools java javac mvn qemu-aarch64
+	@cd integration && go test -tags platforms -vet=off -count 1 -timeout 2h -v ./platforms $(ARGS)
 
 oldoffsets: ## fences a real broker until it answers with old offsets; no record may count twice (ARGS='-kafka 4.4.0')
 	@.ci/tools java javac mvn

@@ -47,6 +47,7 @@ var allChecks = []check{
 	{"cdc", "cdc", true},
 	{"sink", "sink", true},
 	{"brokers", "brokers", false},
+	{"platforms", "platforms", false},
 	{"oldoffsets", "oldoffsets", false},
 }
 
