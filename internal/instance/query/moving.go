@@ -2,6 +2,7 @@ package query
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
@@ -35,6 +36,10 @@ func (v view) askPatiently(ctx context.Context, partition int32, q *state.Questi
 	defer end()
 	v.s.Callers.Begin()
 	defer v.s.Callers.End()
-	return retry.Policy{If: mayRepeat, Pause: 10 * time.Millisecond, MaxPause: 200 * time.Millisecond}.Do(ctx,
+	err = retry.Policy{If: mayRepeat, Pause: 10 * time.Millisecond, MaxPause: 200 * time.Millisecond}.Do(ctx,
 		func() error { return v.askOnce(ctx, partition, q, noted) })
+	if err != nil && ctx.Err() != nil && !hasBegun && !state.Passes(err) { // ctx has ended during an attempt
+		return fmt.Errorf("%w: %w", err, first)
+	}
+	return err
 }

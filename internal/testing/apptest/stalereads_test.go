@@ -3,6 +3,7 @@
 package apptest
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -95,7 +96,9 @@ func TestOwnerThatMayBeEvictedRefusesReadsWithABound(t *testing.T) {
 		defer r.Stop()
 		w.Slow(kmsg.Heartbeat, 9*time.Second)
 		w.Wait(7 * time.Second)
-		_, _, err := r.App.Store(table.Store()).Get(store.AllowStale(w.T.Context(), time.Second), "a")
+		ctx, cancel := context.WithTimeout(w.T.Context(), 100*time.Millisecond) // or it waits for the heartbeat
+		defer cancel()
+		_, _, err := r.App.Store(table.Store()).Get(store.AllowStale(ctx, time.Second), "a")
 		if !errors.Is(err, store.ErrMoved) {
 			w.T.Errorf("got %v, want ErrMoved", err)
 		}
