@@ -28,7 +28,7 @@ type Kept struct {
 
 func (k Kept) reason() processor.Reason { return processor.Reason(k.Headers["kolk.reason"]) }
 
-// origin returns the topic, the partition and the offset of the record, unless an operator has held it.
+// origin returns where the record was read, unless an operator has held it.
 func (k Kept) origin() (topic, partition, offset string) {
 	const prefix = "__streams.errors."
 	return k.Headers[prefix+"topic"], k.Headers[prefix+"partition"], k.Headers[prefix+"offset"]

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// This file draws the bad records of the simulation "faults". None of them may change what the other
-// records give, so each node is still compared with the reference. accounts.go follows the bad ones.
+// This file draws the bad records of the simulation "faults". None may change what the other
+// records give, so each node is still compared with the reference. accounts.go has the verdict.
 
 // The options of a source that has bad records.
 const (
@@ -99,7 +99,7 @@ func (n *node) chooseBadRecords() {
 	offer(tombstones, isStream && n.becomesTable() && !n.feeds((*node).mayMissTombstones))
 }
 
-// isStateless reports whether a node takes the records of a stream one at a time, or only groups them.
+// isStateless reports whether a node takes the records of a stream one by one, or groups them.
 func (n *node) isStateless() bool {
 	groups := kinds{aGrouped, aWindowed, aSessions, aSliced, aCogroup, aWindowedCogroup, aSessionCogroup}
 	return slices.ContainsFunc(streamEntries, func(e entry) bool { return e.name == n.name }) ||
@@ -112,7 +112,7 @@ func (n *node) mayUseTime() bool {
 	return !isPlain && !(n.isSource() && n.out == aStream) && !(n.name == "Grouped.Count" && n.ttl == 0)
 }
 
-// sendsUnmatched reports whether a node is a join that sends the records of a parent without a match.
+// sendsUnmatched reports whether a node is a join that sends a parent's unmatched records.
 func (n *node) sendsUnmatched(parent int) bool {
 	return n.name == "Stream.OuterJoin" || strings.HasPrefix(n.name, "Stream.LeftJoin") && parent == 0
 }
@@ -142,8 +142,8 @@ func (n *node) keepsStragglersApart() bool {
 	})
 }
 
-// mayMissTombstones reports whether a node is a ToTable behind an operator that may stop tombstones,
-// or change the times of records.
+// mayMissTombstones reports whether a node is a ToTable behind an operator that may stop
+// tombstones, or change the times of records.
 func (n *node) mayMissTombstones() bool {
 	stops := func(m *node) bool {
 		passes := m.isStateless() && !m.has(rekeys|rereads|delays|shifts) && !m.uses("RepartitionAs") &&
