@@ -36,14 +36,26 @@ var (
 	gates         = flag.String("gates", "", "add the part with holds, whose slow calls wait for files in this directory")
 	withLots      = flag.Bool("lots", false, "add a grouped table with a TTL to that part")
 	tapesBuilder  = flag.String("tapes", "", "run only the part with timed inputs, with New, Ordered or NewStrict")
+	isPublicRows  = flag.Bool("public-rows", false, "run only the part with a table behind a filter")
 	isLarge       = flag.Bool("large", false, "add stores whose results show every byte of their rows")
 )
+
+// publicRows writes a filtered table to a topic. Main stores the table, to pass on its deletes.
+func publicRows(app string) *topology.Builder {
+	b := topology.NewStrict(time.Second)
+	b.Stream(topology.NewTopic(app+".bids", serde.String(), serde.String())).
+		FilterValues(func(v string) bool { return v == "public" }).ToTable("public", store.FiniteKeys(1000)).
+		To(topology.NewTopic(app+".out", serde.String(), serde.String()))
+	return b
+}
 
 // build returns the topology of the base b, with the parts that the flags choose.
 func build(b *topology.Builder, app string) (*topology.Topology, error) {
 	switch {
 	case *tapesBuilder != "":
 		return tapes(app).Build()
+	case *isPublicRows:
+		return publicRows(app).Build()
 	case *isStrict:
 		b = topology.NewStrict(everystate.TradesIdle)
 	case *isOrdered || *withTrades:
