@@ -107,7 +107,7 @@ func (t *table[K, V]) lookup(w *wiring) operator.Lookup[K, V] {
 		case w.asSent:
 			return withPassing(w, t.info, operator.StoredAsSent(rows))
 		default:
-			return operator.Stored(rows, t.info.rows.decl.TTL)
+			return operator.Stored(w.task, rows, t.info.rows.decl.TTL)
 		}
 	}
 	return withPassing(w, t.info, t.kept.lookup(w))

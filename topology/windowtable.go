@@ -129,7 +129,7 @@ func (t *windowTable[K, V]) of(w *wiring) operator.DerivedTable[window.Key[K], V
 func (t *windowTable[K, V]) lookup(w *wiring) operator.Lookup[window.Key[K], V] {
 	if t.info.stored() {
 		if rows := t.open(w); rows != nil {
-			return withPassing(w, t.info, operator.Stored(rows, 0))
+			return withPassing(w, t.info, operator.Stored(w.task, rows, 0))
 		}
 		return nil
 	}

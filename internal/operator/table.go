@@ -19,10 +19,10 @@ type Lookup[K comparable, V any] func(r *engine.Rec, k K) (v V, at int64, ok, do
 // ahead of stream time, and does not find a row that has expired at its own time.
 //
 //go:noinline
-func Stored[K comparable, V any](rows state.Table[K, V], ttl int64) Lookup[K, V] {
+func Stored[K comparable, V any](t *engine.Context, rows state.Table[K, V], ttl int64) Lookup[K, V] {
 	return func(r *engine.Rec, k K) (V, int64, bool, bool) {
 		v, at, ok := rows.Lookup(k)
-		if ttl > 0 && r != nil && span.Add(at, ttl) <= r.Time {
+		if ttl > 0 && r != nil && span.Add(at, ttl) <= t.Clocks().ExpiredBy(r) {
 			var none V
 			return none, 0, false, true
 		}

@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"github.com/kolkstreams/kolk/internal/engine/carried"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/inflight"
 	"github.com/kolkstreams/kolk/internal/engine/input"
@@ -54,6 +55,17 @@ func (op *Operators) WriteTime() int64 {
 		return max(op.agenda.timeAt(op.current.Node()), 0)
 	}
 	return op.current.Rec().Time
+}
+
+// ExpiredBy returns the time by which a record finds that the TTL of a row is over. A
+// record that user code has given an earlier time keeps its place. The clock of the table is then
+// somewhere before that place, and timing would decide what the record finds.
+func (op *Operators) ExpiredBy(r *current.Rec) int64 {
+	isInItsPlace := op.isOrdered && r.Input >= 0 && !r.Kept
+	if !isInItsPlace || *op.places.hasSetBack <= 0 {
+		return r.Time
+	}
+	return max(r.Time, op.places.stamper.Time())
 }
 
 // NoteTime is called before user code gives the present record a time.

@@ -158,6 +158,9 @@ type Stamper struct {
 // Begin is called before the task takes a record, and before the steps that it makes due.
 func (s *Stamper) Begin(cause Stamp) { s.cause, s.results = cause, 0 }
 
+// Time returns that of the place of that record.
+func (s *Stamper) Time() int64 { return s.cause.Time }
+
 // OfRecord returns the stamp for the next result of that record.
 func (s *Stamper) OfRecord() Stamp {
 	out := s.cause
