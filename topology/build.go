@@ -29,6 +29,7 @@ func (b *Builder) Build() (*Topology, error) {
 	}
 	b.routeTombstones()
 	b.decideTables()
+	b.connectContributions()
 	b.placeKeys()
 	b.nameByContent()
 	for _, check := range b.later {
@@ -274,7 +275,7 @@ func (b *Builder) sub(id int, p subTopology) *graph.Sub {
 			n.run.Lookups = append(n.run.Lookups, d.Name)
 		}
 		for _, d := range n.stores {
-			if n.run.WrittenStore == "" && !slices.Contains(n.lookups, d) {
+			if n.run.WrittenStore == "" && !slices.Contains(n.lookups, d) && !d.Layout.HasContributions {
 				n.run.WrittenStore = d.Name
 			}
 		}
@@ -390,7 +391,9 @@ func runs(n *node) (out []*graph.Node) {
 func folderName(p subTopology) string {
 	var names []string
 	for _, d := range p.stores {
-		names = append(names, d.Full())
+		if !d.Layout.HasContributions { // an upgrade adds it
+			names = append(names, d.Full())
+		}
 	}
 	if len(names) == 0 {
 		for _, n := range p.nodes {

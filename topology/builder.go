@@ -34,6 +34,7 @@ type Builder struct {
 	faults   faults
 	built    *Topology // set by the first Build without faults
 
+	groupings      []*groupedRows
 	defaultsToJSON bool
 	strict         *graph.Strict // nil with NewUnordered
 }

@@ -236,9 +236,9 @@ func TestForeignResultIsStored(t *testing.T) {
 		want string
 	}{
 		{func(j textTable) { j.To(joinedTopic) }, ""},
-		{func(j textTable) { j.Stored("own").GroupBy(swapped).Count("n", few) }, "own "},
-		{func(j textTable) { j.GroupBy(swapped).Count("n", few) }, "fk-result "},
-		{func(j textTable) { j.Filter(keep).MapValues(upper).GroupBy(swapped).Count("n", few) }, "fk-result "},
+		{func(j textTable) { j.Stored("own").GroupBy(swapped).Count("n", few) }, "own n-contributions "},
+		{func(j textTable) { j.GroupBy(swapped).Count("n", few) }, "fk-result n-contributions "},
+		{func(j textTable) { j.Filter(keep).MapValues(upper).GroupBy(swapped).Count("n", few) }, "fk-result n-contributions "},
 		{func(j textTable) { j.Join(j.MapValues(upper), shownBoth).To(joinedTopic) }, "fk-result "},
 	} {
 		g := graph.GraphOf(build(t, func(b *topology.Builder) {

@@ -18,6 +18,8 @@ type groupedRows struct {
 	b       *Builder
 	table   *tableInfo     // before GroupBy
 	tracked []*graph.Topic // the repartition topics whose records need the header of their row
+
+	contributions []*storeRef // one for each repartition topic
 }
 
 // key returns where a task has the key of the row that is being grouped.

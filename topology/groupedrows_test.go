@@ -207,7 +207,7 @@ func TestNameMustLeaveRoomForTheStoreOfTrackedRows(t *testing.T) {
 		_, err := b.Build()
 		return err
 	}
-	if err := build(187); err != nil {
+	if err := build(186); err != nil {
 		t.Error(err)
 	}
 	if err := build(188); err == nil || !strings.Contains(err.Error(), "-tracked-rows") {

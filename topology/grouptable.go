@@ -33,11 +33,12 @@ type groupedTable[K comparable, V any] struct {
 
 // GroupBy groups the rows by the key that f returns, through a repartition topic named after the
 // aggregation's store. If f returns a null value, the row is in no group. f must return equal
-// results for equal rows, because it is called again when the row is removed from its group.
+// results for equal rows, because it may be called more than once for a row.
 //
-// So a deploy that changes f, or a filter or map upstream of it, makes the aggregate wrong: another
-// value is removed than was once added. The command reconcile finds that, and backfill repairs it.
-// An aggregate that you add to a table with rows lacks those rows.
+// The store `<name>-contributions`, named like the topic, has the group and value that each row has
+// added, and those are removed. So after a deploy that changes f, or a filter or map upstream of
+// it, a row counts as before until its next update. The command backfill applies the change to all
+// rows. An aggregate that you add to a table with rows lacks those rows.
 func (t Table[K, V]) GroupBy[K2 comparable, V2 any](f func(K, V) (K2, V2), opts ...GroupOption) GroupedTable[K2, V2] {
 	if t.t == nil {
 		return GroupedTable[K2, V2]{}
@@ -91,13 +92,16 @@ func addRowTopic[K comparable, V, R any](
 		key, value = x.bind(w, topic, serde.Owns)
 		return key, operator.TypeOf[R]().Codec(format(typed[V](value.Serde)))
 	}
+	contributions := g.rows.addContributions(sink.node, name, owner)
 	(*outlet)(g.at).attach(sink.node, func(w *wiring) any {
 		full, port := topic.Full(w.task.Env().App), sink.types.newPort()
 		key, value := serdes(w, full)
 		w.built[g.at.node] = key.Serde
 		send, err := operator.Sink(w.task, sink.run, operator.Target{Topic: full, Key: key, Value: value}, port)
 		w.fail(err)
-		return convert(w, sink.node, port.Receive(send).(engine.Receive[K, R]))
+		_, plain := x.bind(w, full, serde.Owns)
+		return withContributions(w, g.rows, contributions, key.Serde, plain.Serde,
+			convert(w, sink.node, port.Receive(send).(engine.Receive[K, R])))
 	})
 	out := fromTopic((*outlet)(sink), b.number(opRowSource, o), topic, owner, false, o, serdes)
 	out.node.setKeys(x.declared.key)

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"reflect"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -33,6 +34,9 @@ type tableInfo struct {
 	regroups  bool // it is an aggregate of a grouped table
 	subtracts bool // see graph.Table
 	sendEdit  func(*wiring, state.Edit)
+
+	keyType   reflect.Type   // nil for a windowed table
+	followers []*groupedRows // whose rows are computed from its store: see operator.Follower
 
 	tableNeeds
 	passingNeeds

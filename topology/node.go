@@ -184,7 +184,9 @@ func (b *Builder) nameByContent() {
 		b.names[free], n.run.Name = n, free
 	}
 	for _, s := range b.stores {
-		rename(s.node, s.decl.Name)
+		if s.node != nil && s.node.kind != sinkNode { // a sink with contributions is named after its topic
+			rename(s.node, s.decl.Name)
+		}
 	}
 	for _, n := range b.nodes {
 		topic := ""

@@ -67,6 +67,7 @@ func notePassing[K comparable, V any](
 		return // the table is a view of the one that has the outlet
 	}
 	at.around = func(w *wiring, next any) any {
+		next = followed(w, of, next.(engine.Receive[K, operator.Change[V]]))
 		p := passingOf[K, V](w, of)
 		if p == nil {
 			return next

@@ -67,19 +67,28 @@ func addGrouping[K comparable, V any, K2 comparable, V2 any](
 	b, rows := from.at.b, &groupedRows{b: from.at.b, table: from.info}
 	out := add[K2, operator.Change[V2]](b, b.number(opGroupRows, o), o, from.at.node)
 	out.node.needs(f != nil)
-	from.info.needsOld = true
+	from.info.needsOld, b.groupings = true, append(b.groupings, rows)
 	out.node.lagsBy(from.info.deleteLag().deletes)
 	from.at.attach(out.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
 		next := out.receive(w)
 		key, _ := w.built[out.node].(serde.Serde[K2]) // the repartition topic's
-		group := operator.GroupTable(w.task, out.run, f, key, next)
-		if w.built[rows] == nil {
-			return group
+		var group engine.Receive[K, operator.Change[V]]
+		g := openGrouping(w, rows, from, out.node, f)
+		if g == nil {
+			group = operator.GroupTable(w.task, out.run, f, key, next)
+		} else {
+			group = g.KeepContributions(operator.GroupTable(w.task, out.run, f, nil, next))
 		}
-		if h, ok := w.built[from.at.node].(*operator.CommitBuffer[K, V]); ok {
-			operator.LeaveSkippedGroups(h, rows.key(w), keys(w), f, key)
+		if w.built[rows] != nil {
+			if h, ok := w.built[from.at.node].(*operator.CommitBuffer[K, V]); ok {
+				operator.LeaveSkippedGroups(h, rows.key(w), keys(w), f, key)
+			}
+			group = operator.NoteRowKeys(rows.key(w), keys(w), closes, group)
 		}
-		return operator.NoteRowKeys(rows.key(w), keys(w), closes, group)
+		if g != nil {
+			w.built[followerOf{rows}] = g.Follow(group)
+		}
+		return group
 	})
 	return out, rows
 }

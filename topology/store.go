@@ -149,9 +149,11 @@ func addStateful[K comparable, V, R any](s *stream[K, V], what *op, name, kind s
 // checkStores completes the declarations of all stores in the topology, and reports names that are
 // used twice.
 func (b *Builder) checkStores() {
-	for _, s := range b.stores {
-		if s.isUsed {
-			s.complete()
+	for _, hasContributions := range []bool{false, true} { // those go by the stores of their tables
+		for _, s := range b.stores {
+			if s.isUsed && s.decl.Layout.HasContributions == hasContributions {
+				s.complete()
+			}
 		}
 	}
 	// A name may clash in two ways: as the name of the store, and as the name of its changelog.

@@ -133,9 +133,9 @@ func (s Stream[K, V]) MapWithKey[V2 any](f func(K, V) V2, opts ...NodeOption) St
 // key. Set NullKey for a null key. A time before 1970 is an error of the record.
 //
 // A record that gets an earlier time keeps its place among the others. Windows downstream can then
-// drop it as late, depending on timing. A join finds a table as it is at that place, without the rows
-// whose TTL has ended. To take the event time from the value, use Topic.TimedBy. Otherwise add the
-// difference to the grace period downstream.
+// drop it as late, depending on timing. A join finds a table as it is at that place, without the
+// rows whose TTL has ended. To take the event time from the value, use Topic.TimedBy. Otherwise add
+// the difference to the grace period downstream.
 func (s Stream[K, V]) MapRecord[K2 comparable, V2 any](
 	f func(processor.Record[K, V]) processor.Record[K2, V2], opts ...NodeOption,
 ) Stream[K2, V2] {

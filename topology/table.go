@@ -1,6 +1,8 @@
 package topology
 
 import (
+	"reflect"
+
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -38,7 +40,7 @@ type tableRows[K comparable, V any] struct {
 func newTable[K comparable, V any](
 	at *typedNode[K, operator.Change[V]], key codec[K], value codec[V], info tableInfo,
 ) *table[K, V] {
-	info.node, info.sends = at.node, at.node
+	info.node, info.sends, info.keyType = at.node, at.node, reflect.TypeFor[K]()
 	info.sendEdit = func(w *wiring, e state.Edit) { sendEdit(w, at, e.Key.(K), e) }
 	sendsOwn(at.node, key, value)
 	t := &table[K, V]{at: at, key: key, value: value, info: &info, kept: &tableRows[K, V]{}}

@@ -39,14 +39,14 @@ func TestWhatIsStored(t *testing.T) {
 		}, "t"},
 		{"a grouping", func(b *topology.Builder, t table) {
 			t.Filter(keep).GroupBy(func(k, v string) (string, string) { return v, k }).Count("c", few)
-		}, "t c"},
+		}, "t c-contributions c"},
 		{"a join", func(b *topology.Builder, t table) { b.Stream(more).JoinTable(t.Filter(keep), concat) }, "t"},
 		{"a join with a stored one", func(b *topology.Builder, t table) {
 			b.Stream(more).JoinTable(t.MapValues(upper).Stored("u").Filter(keep), concat)
 		}, "u"},
 		{"a stored grouping", func(b *topology.Builder, t table) {
 			t.Filter(keep).Stored("u").GroupBy(func(k, v string) (string, string) { return v, k }).Count("c", few)
-		}, "u c"},
+		}, "u c-contributions c"},
 	} {
 		w := graph.GraphOf(build(t, func(b *topology.Builder) { c.declare(b, b.Table("t", words, few)) }))
 		if got := stored(w); got != c.want {

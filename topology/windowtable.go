@@ -204,6 +204,9 @@ func (t WindowTable[K, V]) OnCommit() WindowTable[K, V] {
 
 // GroupBy groups the rows by another key, as Table.GroupBy does. When a window expires, its row
 // stays in the aggregate of its group. For groups within each window, see Regroup.
+//
+// No store has the contributions of windows. So a deploy that changes f, or a filter or map
+// upstream of it, removes other values than the open windows have added. A backfill repairs that.
 func (t WindowTable[K, V]) GroupBy[K2 comparable, V2 any](
 	f func(window.Key[K], V) (K2, V2), opts ...GroupOption,
 ) GroupedTable[K2, V2] {

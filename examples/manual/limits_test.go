@@ -101,33 +101,21 @@ func TestLimitSideEffectIsRepeated(t *testing.T) {
 	limitsExpect(t, d, mails, "tea")
 }
 
-func TestLimitDeployLeavesAWrongCount(t *testing.T) {
-	type ticket struct{ IsOpen, IsSpam bool }
-	tickets, open := topology.JSONTopic[ticket]("tickets"), topology.JSONTopic[int64]("open")
-	counting := func(counts func(ticket) bool) *topology.Topology {
+func TestLimitDeployMixesTwoUnitsInASum(t *testing.T) {
+	payments, totals := topology.JSONTopic[int]("payments"), topology.JSONTopic[int]("totals")
+	summing := func(centsPerUnit int) *topology.Topology {
 		return limitsBuild(t, func(b *topology.Builder) {
-			b.Table("tickets", tickets, limitsKeys).
-				Filter(func(_ string, x ticket) bool { return counts(x) }).
-				GroupBy(func(_ string, x ticket) (string, ticket) { return "all", x }).
-				Count("open-tickets", limitsKeys).
-				To(open)
+			b.Stream(payments).MapValues(func(cents int) int { return cents / centsPerUnit }).
+				GroupByKey().Reduce("totals", limitsKeys, limitsSum).To(totals)
 		})
 	}
-	d := topologytest.New(t, counting(func(x ticket) bool { return x.IsOpen }))
-	isSpam := map[string]bool{"t1": true, "t2": true, "t3": true, "t4": false, "t5": false}
-	setAll := func(isOpen bool) {
-		for id := range isSpam {
-			d.Input(tickets).Send(id, ticket{isOpen, isSpam[id]})
-		}
-	}
-	setAll(true)
-	if err := d.Upgrade(counting(func(x ticket) bool { return x.IsOpen && !x.IsSpam })); err != nil {
+	d := topologytest.New(t, summing(1))
+	d.Input(payments).Send("ann", 500)
+	if err := d.Upgrade(summing(100)); err != nil {
 		t.Fatal(err)
 	}
-	setAll(false)
-	if got := d.Output(open).Map()["all"]; got != 3 {
-		t.Errorf("all tickets are closed, and %d count as open; want 3", got)
-	}
+	d.Input(payments).Send("ann", 500)
+	limitsExpect(t, d, totals, 500, 505)
 }
 
 func TestLimitRenamedJSONFieldIsZero(t *testing.T) {

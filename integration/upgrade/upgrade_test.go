@@ -94,6 +94,7 @@ func rollingCases() []upgradeCase {
 	cases := []upgradeCase{
 		{"one-group-with-tables", everystate.TablesOnly, false, (*run).oneGroup},
 		{"rollback-with-tables", everystate.TablesOnly, false, (*run).rollBack},
+		{"second-upgrade-with-tables", everystate.TablesOnly, false, (*run).upgradeAgain},
 		{"one-group-with-Ordered", everystate.TradesOnly, false, (*run).oneGroup},
 		{"rollback-with-Ordered", everystate.TradesOnly, false, (*run).rollBack},
 		{"deploy-at-cursor", everystate.TradesOnly, false, func(r *run, old, main string) {
@@ -106,6 +107,7 @@ func rollingCases() []upgradeCase {
 			{"leads", both, atLeastOnce, func(r *run, old, main string) { r.ledBy(old, main, main) }},
 			{"follows", both, atLeastOnce, func(r *run, old, main string) { r.ledBy(main, old, main) }},
 			{"rollback", both, atLeastOnce, (*run).rollBack},
+			{"second-upgrade", both, atLeastOnce, (*run).upgradeAgain},
 		}...)
 	}
 	for _, m := range everystate.Moments {
@@ -223,6 +225,15 @@ func (r *run) rollBack(old, main string) {
 	r.steps(old, dir, 0, 2)
 	r.steps(main, dir, 2, lastMinute).keptLocalStores()
 	r.steps(old, dir, lastMinute, end).keptLocalStores()
+}
+
+// upgradeAgain lets main find the stores that the release has left behind after a rollback.
+func (r *run) upgradeAgain(old, main string) {
+	dir := r.t.TempDir()
+	r.steps(old, dir, 0, 2)
+	r.steps(main, dir, 2, half).keptLocalStores()
+	r.steps(old, dir, half, lastMinute).keptLocalStores()
+	r.steps(main, dir, lastMinute, end)
 }
 
 // rollBackAt lets the release go on from a moment at which main has left the extension.

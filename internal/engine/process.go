@@ -34,6 +34,7 @@ func (t *Task) process(now int64) (did bool, err error) {
 	}
 	defer t.recoverError("process", &err)
 	t.globals.Pin()
+	hasFilled := len(t.fills) > 0 && t.fillStep() // records need not wait for the whole fill
 	if t.clocks.MustContinue() {
 		t.clocks.Continue()
 		return true, nil
@@ -45,10 +46,10 @@ func (t *Task) process(now int64) (did bool, err error) {
 		}
 		hasRoom := t.calls.Turns().HasRoom()
 		if !hasRoom {
-			return false, nil
+			return hasFilled, nil
 		}
 	}
-	return t.clocks.RunDue() || t.processRecord(now), nil
+	return t.clocks.RunDue() || t.processRecord(now) || hasFilled, nil
 }
 
 // processRecord chooses the next record, and does one step of what must come before it, or takes

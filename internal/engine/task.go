@@ -166,6 +166,7 @@ type operators struct {
 	begins       []func() error
 	beforeCommit []func()
 	closers      []func() error
+	fills        []fill
 }
 
 // activity says where a task is in its life, and what the next commit must do.

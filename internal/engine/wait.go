@@ -52,7 +52,7 @@ func (t *Task) Wait(now int64) Wait {
 		return Wait{Reason: FirstCommit, Until: Never}
 	case t.calls.IsBlocked():
 		return Wait{Reason: Calls, Until: Never}
-	case t.clocks.MustContinue() || t.calls.Ready() != nil:
+	case t.clocks.MustContinue() || t.calls.Ready() != nil || t.nextFill() != nil:
 		return Wait{Reason: DueFirst}
 	case t.calls.IsFull():
 		return Wait{Reason: Calls, Until: Never}

@@ -16,18 +16,11 @@ import (
 // GroupTable maps each row of a table to a new key, its group, and a new value. When a row changes,
 // the old value is removed from its group and the new one is added. If both belong to the same
 // group, they are sent as one Change. key is the serde by whose bytes groups are compared. It
-// is nil if next does nothing.
+// is nil if next needs no such Change.
 func GroupTable[K comparable, V any, K2 comparable, V2 any](
 	t *engine.Context, n *graph.Node, f func(K, V) (K2, V2), key serde.Serde[K2], next engine.Receive[K2, Change[V2]],
 ) engine.Receive[K, Change[V]] {
-	type pair struct {
-		k K2
-		v V2
-	}
-	call, isNull := call2(t, n, func(k K, v V) pair {
-		k2, v2 := f(k, v)
-		return pair{k2, v2}
-	}), IsNull[V2]()
+	groupOf := grouper(t, n, f)
 	var oldKey, newKey []byte
 	same := func(a, b K2) bool {
 		err := recoverIf(true, func() (err error) {
@@ -38,29 +31,45 @@ func GroupTable[K comparable, V any, K2 comparable, V2 any](
 		})
 		return err == nil && bytes.Equal(oldKey, newKey) // the sink fails at a key that cannot be encoded
 	}
-	// A row for which f fails is in no group until the row changes again.
-	side := func(r *engine.Rec, k K, v V, has bool) (p pair, ok bool) {
-		if has {
-			p, ok = call(r, k, v)
-		}
-		return p, ok && (isNull == nil || !isNull(p.v))
-	}
 	return func(r *engine.Rec, k K, c Change[V]) {
 		if c.OnlyHistory {
 			return // the aggregate has the row's newest value already
 		}
-		newRow, hasNew := side(r, k, c.New, c.HasNew)
-		oldRow, hasOld := side(nil, k, c.Old, c.HasOld)
-		if hasOld && hasNew && key != nil && same(oldRow.k, newRow.k) {
-			next(r, newRow.k, Change[V2]{Old: oldRow.v, New: newRow.v, HasOld: true, HasNew: true})
+		newGroup, newValue, hasNew := groupOf(r, k, c.New, c.HasNew)
+		oldGroup, oldValue, hasOld := groupOf(nil, k, c.Old, c.HasOld)
+		if hasOld && hasNew && key != nil && same(oldGroup, newGroup) {
+			next(r, newGroup, Change[V2]{Old: oldValue, New: newValue, HasOld: true, HasNew: true})
 			return
 		}
 		if hasOld {
-			next(r, oldRow.k, Change[V2]{Old: oldRow.v, HasOld: true})
+			next(r, oldGroup, Change[V2]{Old: oldValue, HasOld: true})
 		}
 		if hasNew {
-			next(r, newRow.k, Change[V2]{New: newRow.v, HasNew: true})
+			next(r, newGroup, Change[V2]{New: newValue, HasNew: true})
 		}
+	}
+}
+
+// grouper returns the function that calls f for a row, if it exists. A row for which f fails is in
+// no group until the row changes again.
+func grouper[K comparable, V any, K2 comparable, V2 any](
+	t *engine.Context, n *graph.Node, f func(K, V) (K2, V2),
+) func(r *engine.Rec, k K, v V, exists bool) (group K2, value V2, ok bool) {
+	type pair struct {
+		k K2
+		v V2
+	}
+	call, isNull := call2(t, n, func(k K, v V) pair {
+		k2, v2 := f(k, v)
+		return pair{k2, v2}
+	}), IsNull[V2]()
+	return func(r *engine.Rec, k K, v V, exists bool) (K2, V2, bool) {
+		var p pair
+		ok := false
+		if exists {
+			p, ok = call(r, k, v)
+		}
+		return p.k, p.v, ok && (isNull == nil || !isNull(p.v))
 	}
 }
 

@@ -30,7 +30,7 @@ func negativeCountNotice(t *engine.Context, n *graph.Node) func() {
 		usertopic.Notice(env.Context, notice.Notice{Kind: notice.NegativeCount, Store: n.WrittenStore,
 			Subject: "counts of store " + n.WrittenStore, Remedy: remedy,
 			Problem: "a count is below zero: it has subtracted rows that it never added, " +
-				"as after a deploy that changes a function upstream, or a crash under at-least-once"})
+				"as after a deploy that adds it to a table with rows, or a crash under at-least-once"})
 	}
 }
 

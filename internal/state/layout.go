@@ -52,6 +52,10 @@ type Layout struct {
 	// IsInternal is set if rows mean something only to their operator. No tool loads, sets or
 	// compares them.
 	IsInternal bool
+	// HasContributions is set if the rows say what those of a grouped table have sent to a repartition
+	// topic. No node has such a store as its WrittenStore. A command that changes the table or its
+	// aggregates from outside drops meta.WholeStore instead, and the task fills the store again.
+	HasContributions bool
 	// Decides is set if the table of the operator follows from these rows alone.
 	Decides bool
 	// Erasure says how a key is erased. An operator that remembers rows needs engine.Context.OnErased.

@@ -99,9 +99,12 @@ func (f *Facts) Start(input int, next int64, m *meta.Meta) {
 	committed := meta.Committed{Next: next, Meta: *m}
 	for k, i := range in.parts {
 		p := &f.parts[i]
-		if p.topic != nil {
+		switch {
+		case p.topic != nil:
 			in.since[k] = committed.TopicSince(p.topic)
-		} else {
+		case f.sub.Stores[i].Layout.HasContributions: // a fill makes up for what it lacks
+			in.since[k] = -1
+		default:
 			in.since[k] = committed.Since(p.listed.Name, f.sub.Stores[i].Own)
 		}
 		if previous := m.Part(p.listed.Name); previous != nil {

@@ -119,10 +119,30 @@ func (f *Facts) DoubtInput(input int, upTo int64) {
 	for k := range in.since {
 		in.since[k] = max(in.since[k], upTo)
 	}
+	for slot := range f.sub.Stores {
+		if f.sub.Inputs[input].Feeds(slot) {
+			f.doubtWhole(slot)
+		}
+	}
+}
+
+// WholeStore returns the mark meta.WholeStore of a store.
+func (f *Facts) WholeStore(slot int) *int64 { return f.wholeStore(slot).at }
+
+func (f *Facts) wholeStore(slot int) *number {
+	return f.mark(meta.WholeStore.Of(f.sub.Stores[slot].Full()))
+}
+
+func (f *Facts) doubtWhole(slot int) {
+	if f.sub.Stores[slot].Layout.HasContributions {
+		n := f.wholeStore(slot)
+		*n.at, n.committed = -1, -1
+	}
 }
 
 // DoubtStore says that a store lacks the records up to an event time: see Since.
 func (f *Facts) DoubtStore(slot int, upTo int64) {
+	f.doubtWhole(slot)
 	for i := range f.inputs {
 		in := &f.inputs[i]
 		if k := slices.Index(in.parts, slot); k >= 0 {

@@ -29,7 +29,9 @@ func (g *Graph) ListDownstream() {
 
 func (s *Sub) fedBy(in *Input) (names []string) {
 	for _, slot := range in.Stores {
-		names = append(names, s.Stores[slot].Full())
+		if d := s.Stores[slot]; !d.Layout.HasContributions { // the input may never have fed it, and need not have
+			names = append(names, d.Full())
+		}
 	}
 	for _, i := range in.Outputs {
 		if o := s.Outputs[i]; o.Repartition {

@@ -31,7 +31,7 @@ func (m *Meta) RecomputedAt() int64 { return m.Clocks[BackfillClock(new(state.De
 // InPlaceOf returns the metadata of a recomputation for a savepoint that replaces all state. It
 // gets from that of the application what no recomputation can know.
 func (m Meta) InPlaceOf(live Meta, next, stamp int64, stores []*state.Decl) Meta {
-	m.Clocks, m.Lost = maps.Clone(m.Clocks), maps.Clone(m.Lost)
+	m.Clocks, m.Lost, m.Marks = maps.Clone(m.Clocks), maps.Clone(m.Lost), m.Marks.clone()
 	readings := m.Source.Readings // they say which copies of replayed records are still to be taken
 	m.Source, m.Chosen, m.Wrong = live.Source, live.Chosen, nil
 	m.Source.Offset, m.Source.Readings = Some(next), readings
@@ -46,6 +46,9 @@ func (m Meta) InPlaceOf(live Meta, next, stamp int64, stores []*state.Decl) Meta
 		if m.Part(NameHash(d.Full())) != nil {
 			m.SetClock(BackfillClock(d), stamp)
 		}
+		if m.HasMarks() { // the savepoint has no contributions
+			m.Marks.Delete(WholeStore.Of(d.Full()))
+		}
 	}
 	return m
 }
@@ -56,6 +59,8 @@ type Backfill struct {
 	Stores []Filled
 	// Outputs are the task's topics downstream of the stores.
 	Outputs []*graph.Output
+	// Contributions are the task's stores that say what the replaced aggregates had got.
+	Contributions []*state.Decl
 }
 
 // Filled is a store with recomputed rows.
@@ -108,6 +113,14 @@ func backfillHolds(m *Meta, r *row, by *Backfill) {
 	for _, out := range by.Outputs {
 		if hold := r.markOf(out.Full("")); m.Marks.Get(hold).IsSet {
 			m.Marks.Set(hold, -1)
+		}
+	}
+}
+
+func backfillContributions(m *Meta, r *row, by *Backfill) {
+	for _, d := range by.Contributions {
+		if m.HasMarks() {
+			m.Marks.Delete(r.markOf(d.Full()))
 		}
 	}
 }

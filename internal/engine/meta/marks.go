@@ -51,7 +51,7 @@ type End struct{ Input, Goal, Depth, Planned Number }
 type MarkKind uint8
 
 // The owner of a mark is a topic, by its name without the application's; a node or a processor; or
-// a clock, by the name of its store, or of its processor after a slash.
+// a clock, by the name of its store, or of its processor after a slash; or a store.
 const (
 	Hold        MarkKind = iota + 1 // topic: the oldest thing that its sinks have yet to send
 	NewestTime                      // topic: the latest time sent to it
@@ -67,6 +67,7 @@ const (
 	IdleTo                          // clock: how far idle time has come since
 	ClockLag                        // clock: how far its newest record was behind its input
 	Estimated                       // clock: the newest record of another producer that ClockLag covers
+	WholeStore                      // store: it has the contribution of each row; see state.Layout.HasContributions
 	markKinds
 )
 

@@ -23,6 +23,8 @@ type Restore struct {
 	IsNew        bool // the saved topic does not have the partition
 	// ForgetsPlaces is set if other records follow the offset than at its commit.
 	ForgetsPlaces bool
+	// RewritesRows is set if functions or files of the user have changed or placed the saved rows.
+	RewritesRows bool
 
 	Stamp int64 // for Command.Restore
 	Now   int64 // the wall clock, in ms
@@ -45,6 +47,12 @@ var (
 	// The offsets may be those of another topic.
 	droppedIfMoved = rule{"drops it if the offset changes", func(was Number, saved int64, to *Restore) Number {
 		if to.Next != saved {
+			return Number{}
+		}
+		return was
+	}}
+	droppedIfRewritten = rule{"drops it if rows are rewritten", func(was Number, _ int64, to *Restore) Number {
+		if to.RewritesRows {
 			return Number{}
 		}
 		return was
@@ -94,6 +102,16 @@ func moveLoad(was Number, saved int64, to *Restore) Number {
 func outputs(s *graph.Sub) (names []string) {
 	for _, o := range s.Outputs {
 		names = append(names, o.Full(""))
+	}
+	return names
+}
+
+// contributions returns the owners of WholeStore.
+func contributions(s *graph.Sub) (names []string) {
+	for _, d := range s.Stores {
+		if d.Layout.HasContributions {
+			names = append(names, d.Full())
+		}
 	}
 	return names
 }

@@ -98,6 +98,8 @@ var table = []spec{
 	{"estimated:<clock>", mark, mayGo, kept, home{mark: Estimated, api: "Estimated"}},
 	{"newest:<topic>", mark, mayGo, kept, home{mark: NewestTime, api: "NewestTime"}},
 	{"lag:newest:<topic>", mark, mayGo, kept, home{mark: NewestLag, api: "NewestLag"}},
+	{"whole:<store>", mark, mayGo, droppedIfRewritten, home{mark: WholeStore, api: "WholeStore", owners: contributions,
+		backfill: backfillContributions}},
 }
 
 // spares leave out, in this order, what must not cost any other field its room, nor the positions

@@ -30,6 +30,8 @@ func (x *Starts) Clocks(ctx context.Context, s *graph.Sub, partition int32) (met
 // Example: a new version puts a repartition topic between an input and a window store. The new
 // topic has no committed offset, so without the clocks closed windows would open again. If the next
 // version goes back to the input, the input's offset lists the store with old clocks.
+//
+// Source.Offset of the result is the sum of the offsets at which those inputs have left the stores.
 func (x *Starts) formerParts(ctx context.Context, s *graph.Sub, partition int32) (out meta.Meta, _ error) {
 	previous := x.task(s, partition)
 	if slices.ContainsFunc(previous, func(c meta.Committed) bool { return c.Next >= 0 && !c.Known }) {
@@ -54,7 +56,8 @@ func (x *Starts) formerParts(ctx context.Context, s *graph.Sub, partition int32)
 	if len(stores) == 0 {
 		return out, nil
 	}
-	parts, err := x.partsElsewhere(ctx, s, partition, func(p meta.Part) bool { return stores[p.Name] != nil })
+	parts, fedUpTo, err := x.partsElsewhere(ctx, s, partition, func(p meta.Part) bool { return stores[p.Name] != nil })
+	out.Source.Offset = fedUpTo
 	slices.SortFunc(parts, func(a, b meta.Standing) int { return b.Compare(a) })
 	for _, p := range parts {
 		log := x.past.Log(stores[p.Name])
@@ -68,9 +71,9 @@ func (x *Starts) formerParts(ctx context.Context, s *graph.Sub, partition int32)
 }
 
 // partsElsewhere returns the entries that are asked for in the offsets of one partition of all
-// topics that s does not read.
+// topics that s does not read. fedUpTo is the sum of the offsets at which they were left.
 func (x *Starts) partsElsewhere(ctx context.Context, s *graph.Sub, partition int32, isAsked func(meta.Part) bool) (
-	out []meta.Standing, _ error) {
+	out []meta.Standing, fedUpTo meta.Number, _ error) {
 	group, err := x.past.Group(ctx)
 	resolved := x.graph.Sub(s.ID) // s lacks the matches of patterns if it is that of a standby
 	var former []Offset
@@ -82,17 +85,22 @@ func (x *Starts) partsElsewhere(ctx context.Context, s *graph.Sub, partition int
 		}
 	}
 	if err != nil || len(former) == 0 {
-		return nil, err
+		return nil, fedUpTo, err
 	}
 	// The offset before an open transaction has old clocks, while the store gets its latest rows.
 	former, err = x.past.Stable(ctx, former)
 	x.group = nil // inherited clocks must be as new as these
 	for _, o := range former {
 		for _, p := range o.Meta.Parts {
-			if isAsked(p) {
-				out = append(out, o.Meta.Standing(p.Name))
+			if !isAsked(p) {
+				continue
 			}
+			left := p.Left
+			if left < 0 { // it will be this, once a build goes on without the store
+				left = o.Next
+			}
+			out, fedUpTo = append(out, o.Meta.Standing(p.Name)), meta.Some(fedUpTo.Or(0)+left)
 		}
 	}
-	return out, err
+	return out, fedUpTo, err
 }

@@ -41,6 +41,9 @@ func (s *Versioned) Latest(key []byte) (value []byte, from int64, ok bool) {
 	return s.latest.Get(key)
 }
 
+// Scans returns the Scan of the newest values.
+func (s *Versioned) Scans() []state.Scan { return s.latest.Scans() }
+
 // At returns the value that was valid at a time, with its start and end. The newest version ends at
 // math.MinInt64.
 func (s *Versioned) At(key []byte, at int64) (value []byte, from, to int64, ok bool) {

@@ -186,15 +186,15 @@ func TestWrongResultIsInTheOffsetsThatPassItsRecord(t *testing.T) {
 }
 
 func TestNoticeOfANegativeCountEndsAndOutlastsADeploy(t *testing.T) {
-	prefix := "old "
+	version := 1
 	byStatus := func(b *topology.Builder) {
 		b.Table("tickets", topic("in"), store.FiniteKeys(100)).
-			GroupBy(func(id, status string) (string, string) { return prefix + status, id }).
-			Count("by-status", store.FiniteKeys(100))
+			GroupBy(func(id, status string) (string, string) { return status, id }).
+			Count("by-status", store.FiniteKeys(100), store.Version(version))
 	}
 	inShop(t, byStatus, func(s *shop) {
 		s.process(s.Config("shop"), "a=open", "b=open", "c=open")
-		prefix = "new " // so the next build subtracts rows from a group that never had them
+		version++ // so the next build subtracts rows from a group that never had them
 		r := s.start()
 		s.feed("d=open", "a=closed", "b=closed")
 		s.Wait(4 * time.Minute)

@@ -110,16 +110,11 @@ func TestNoticeOfMissingRowsEndsWhenTheyHaveExpired(t *testing.T) {
 }
 
 func TestCountBelowZeroHasANotice(t *testing.T) {
-	from := func(least string) job {
-		return func(b *topology.Builder) {
-			tickets(b).Filter(func(id, _ string) bool { return id >= least }).GroupBy(byStatus).Count("by-status", few)
-		}
-	}
-	inWorld(t, "wider filter", func(w *world) {
-		w.deploy(from("d"))
-		w.send("in", "a=open", "d=open")
-		w.deploy(from("a"))
-		w.send("in", "d=closed")
+	inWorld(t, "added count", func(w *world) {
+		w.deploy(func(b *topology.Builder) { tickets(b).Store() })
+		w.send("in", "a=open")
+		w.deploy(func(b *topology.Builder) { tickets(b).GroupBy(byStatus).Count("by-status", few) })
+		w.send("in", "d=open", "d=closed")
 		w.expectText(w.notices(), "below zero", false)
 		w.send("in", "a=closed")
 		w.expectText(w.notices(), "below zero", true)

@@ -115,6 +115,10 @@ func (w *releaseWorld) wantReadings(from *everystate.Recording) {
 	}
 }
 
+// contributions are the stores that the release lacks, and leaves alone.
+var contributions = []string{"grouped-contributions", "min-contributions", "max-contributions", "best-contributions",
+	"amounts-contributions", "lowest-contributions"}
+
 // followsWatermark matches the inputs of the foreign-key join, whose last commit has only a later
 // watermark.
 var followsWatermark = regexp.MustCompile(`^app\.(owners|shops)$|^app-foreign-subscription-.*-topic$`)
@@ -127,7 +131,8 @@ func (w *releaseWorld) storedInKafka(from *everystate.Recording) map[string]stri
 		out["subscription"] = fmt.Sprintf("%q", from.Subscription)
 	}
 	for name, topic := range from.Topics {
-		if name == app+"-dropped-topic" { // the release neither writes nor reads it
+		// The release neither writes nor reads these.
+		if name == app+"-dropped-topic" || strings.HasSuffix(name, "-contributions-changelog") {
 			continue
 		}
 		for i, p := range topic.Partitions {
@@ -140,7 +145,7 @@ func (w *releaseWorld) storedInKafka(from *everystate.Recording) map[string]stri
 				out["stamp"] = mark
 			}
 			if strings.HasPrefix(name, app+".") {
-				out[at+" metadata"] = w.withoutWallClock(metadata)
+				out[at+" metadata"] = w.withoutWallClock(w.withoutAddedPositions(from, metadata))
 				continue
 			}
 			for _, r := range p.Records {
@@ -175,6 +180,25 @@ func (w *releaseWorld) storedInKafka(from *everystate.Recording) map[string]stri
 		}
 	}
 	return out
+}
+
+// withoutAddedPositions returns metadata without the positions in the changelogs of contributions.
+func (w *releaseWorld) withoutAddedPositions(from *everystate.Recording, stored string) string {
+	m, err := meta.DecodeMeta(stored)
+	if err != nil || len(m.Positions) == 0 {
+		return stored
+	}
+	kept := slices.DeleteFunc(slices.Clone(m.Positions), func(p meta.Position) bool {
+		return slices.ContainsFunc(contributions, func(store string) bool {
+			name := w.driver.App + "-" + store + "-changelog"
+			topic, exists := from.Topics[name]
+			return exists && p.Log == meta.PositionKey(name, topic.ID)
+		})
+	})
+	if len(kept) == len(m.Positions) {
+		return stored
+	}
+	return meta.WithPositions(m.Encode(), kept)
 }
 
 // withoutWait returns headers without the wait in a stamp, which is of the wall clock. It checks that
@@ -215,6 +239,14 @@ func (w *releaseWorld) withoutWallClock(stored string) string {
 		w.T.Errorf("metadata %s is written again as %s", stored, m.Encode())
 	}
 	m.Source.Readings = meta.Readings{} // the release drops these entries; see wantReadings
+	for _, name := range contributions {
+		m.Parts = slices.DeleteFunc(m.Parts, func(p meta.Part) bool { return p.Name == meta.NameHash(name) })
+		if mark := meta.WholeStore.Of(name); m.Marks.Get(mark).IsSet {
+			if m.Marks.Delete(mark); m.Marks.Equal(new(meta.Marks)) {
+				m.Marks = nil
+			}
+		}
+	}
 	for i := range m.Positions {
 		m.Positions[i].Next = 0 // an offset, which the markers of commits move
 	}
@@ -249,6 +281,7 @@ func differInTagOfMarks(stored, again string) bool {
 func (w *releaseWorld) storedOnDisk(dir string) map[string]string {
 	lineage := regexp.MustCompile(`("lineage":")\w+`) // random
 	varying := regexp.MustCompile(`(^|"(?:at|next|memtable|sum)":)\d+`)
+	added := regexp.MustCompile(`\n\w+-contributions|"\w+-contributions":(\{[^}]*\}|"[^"]*"),`)
 	out := make(map[string]string)
 	files, err := filepath.Glob(filepath.Join(dir, w.driver.App, "tasks/*_[01].reach"))
 	if len(files) == 0 {
@@ -259,7 +292,8 @@ func (w *releaseWorld) storedOnDisk(dir string) map[string]string {
 		mark := lineage.ReplaceAll(w.file(task, "STATE"), []byte("$1"))
 		s, err := badgerstore.OpenOrWipe(task, badgerstore.Config{MinFree: 1})
 		w.OK(err)
-		out[filepath.Base(task)] = string(varying.ReplaceAll(slices.Concat(w.file(reach), mark, s.Data()), []byte("${1}0")))
+		text := added.ReplaceAll(slices.Concat(w.file(reach), mark, s.Data()), nil)
+		out[filepath.Base(task)] = string(varying.ReplaceAll(text, []byte("${1}0")))
 		w.OK(s.Close(false))
 	}
 	return out

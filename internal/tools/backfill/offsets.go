@@ -8,6 +8,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
 
@@ -59,8 +60,18 @@ func (x *execution) replacedIn(sub *graph.Sub, recomputed *meta.Meta) meta.Backf
 		if slices.Contains(x.scope.downstream, out.Node) {
 			by.Outputs = append(by.Outputs, out)
 		}
+		if x.scope.feedsReplaced(out.Node) {
+			by.Contributions = append(by.Contributions, filter(sub.Stores, func(d *state.Decl) bool {
+				return d.Layout.HasContributions && slices.Contains(out.Node.Together, d.Name)
+			})...)
+		}
 	}
 	return by
+}
+
+// feedsReplaced reports whether one of the first stores downstream of a node is replaced.
+func (s *scope) feedsReplaced(n *graph.Node) bool {
+	return overlap(s.records.Downstream(func(m *graph.Node) bool { return m.WrittenStore != "" }, n), s.writers)
 }
 
 // completeTopics returns the repartition topics whose late start no longer matters: all stores

@@ -86,7 +86,7 @@ func (s *scope) findStores(g *graph.Graph, ends []*graph.Node) {
 			hasPlainLog := d.Source == "" && d.Layout.Form != state.ByVersion
 			isCompared := (isTable || x.isOfProcessor) && hasPlainLog && overlap(x.nodes, feeding)
 			if s.isWhole {
-				x.isReplaced = d.Source == ""
+				x.isReplaced = d.Source == "" && !d.Layout.HasContributions
 			}
 			if x.isReplaced || isCompared {
 				s.stores = append(s.stores, x)

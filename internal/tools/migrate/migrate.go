@@ -75,6 +75,7 @@ func (o Options) Apply(ctx context.Context, p *savepoint.Plan) error {
 		return err
 	}
 	var faults []error
+	p.RewritesRows = len(o.Convert)+len(o.Rows) > 0 || m.placesRows()
 	for _, f := range p.Fills {
 		faults = append(faults, m.apply(f))
 		rows := f.Rows
@@ -90,6 +91,17 @@ func (o Options) Apply(ctx context.Context, p *savepoint.Plan) error {
 	return errors.Join(faults...)
 }
 
+// placesRows reports whether a function of the user moves the rows of a store.
+func (m *migration) placesRows() bool {
+	return slices.ContainsFunc(m.Fills, func(f *savepoint.Fill) bool {
+		if f.Decl == nil || f.Sub == nil {
+			return false
+		}
+		given := m.funcOf(f.Decl.Name)
+		return (given.Key != nil || given.Partition != nil) && slices.ContainsFunc(m.Feeders(f), hasChanged)
+	})
+}
+
 func (m *migration) apply(f *savepoint.Fill) (err error) {
 	switch {
 	case f.Decl == nil:
@@ -101,6 +113,9 @@ func (m *migration) apply(f *savepoint.Fill) (err error) {
 	store, _ := m.catalog.Store(name)
 	file, isLoaded := m.Rows[name]
 	switch isConverted := slices.Contains(m.Convert, name); {
+	case f.Decl.Layout.HasContributions && m.RewritesRows && !isLoaded && !isConverted:
+		f.Saved, f.Rows = nil, m.Savepoint.Rows(nil) // the task fills it from the new rows
+		return nil
 	case isLoaded && isConverted:
 		return savepoint.Refuse("store %s has both --rows and --convert; give one of them", name)
 	case isLoaded:

@@ -73,6 +73,8 @@ type Plan struct {
 
 	Savepoint *Savepoint    `json:"-"`
 	Client    *admin.Client `json:"-"`
+	// RewritesRows is that of meta.Restore. RestoreOptions.Migrate sets it.
+	RewritesRows bool `json:"-"`
 
 	o      RestoreOptions
 	ranges map[string][]changelog.Range // of the topics that exist

@@ -1,0 +1,247 @@
+//go:build scenarios
+
+package regrouping_test
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/internal/testing/commandtest"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/serde/registry"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+const (
+	contributions = "app-open-contributions-changelog"
+	local         = " --execute --instance localhost:1 "
+)
+
+// helpDesk counts the open tickets of each kind. Its first build counts spam too.
+type helpDesk struct {
+	*apptest.World
+	skipsSpam  bool
+	isSorted   bool
+	partitions int32
+	running    *apptest.Instance
+}
+
+// atHelpDesk calls body after a deploy that has added the filter, with six tickets of each kind.
+func atHelpDesk(t *testing.T, body func(w *helpDesk)) {
+	apptest.Run(t, map[string]int32{"tickets": 2, "sums": 1}, func(world *apptest.World) {
+		w := &helpDesk{World: world, partitions: 2}
+		w.start()
+		w.setAll("spam", "spam")
+		w.setAll("bug", "bug")
+		w.stop()
+		w.skipsSpam = true
+		w.start()
+		w.expect(6, 6)
+		body(w)
+	})
+}
+
+func (w *helpDesk) builder() *topology.Builder {
+	b, skipsSpam := topology.NewStrict(0), w.skipsSpam
+	tickets := topology.NewTopic("tickets", serde.String(), serde.String())
+	if w.isSorted {
+		b, tickets = topology.NewStrict(time.Second), tickets.TimedByTimestamp()
+	}
+	b.Stream(tickets).ToTable("tickets", many).
+		Filter(func(_, kind string) bool { return kind == "bug" || kind == "spam" && !skipsSpam }).
+		GroupBy(func(id, kind string) (string, string) { return kind, "text of " + id }).Count("open", many).To(sums)
+	return b
+}
+
+func (w *helpDesk) config() kolk.Config {
+	c := w.Config("app")
+	c.Standbys, c.HTTP.WriteToken = 1, "writes"
+	return c
+}
+
+// start starts an instance with an empty disk.
+func (w *helpDesk) start() {
+	w.running = w.Start(w.builder(), w.config()).Ready()
+	w.Wait(2 * time.Second)
+}
+
+func (w *helpDesk) stop() { w.OK(w.running.Stop()) }
+
+// setAll sets six tickets whose ids begin with a prefix.
+func (w *helpDesk) setAll(prefix, kind string) {
+	w.SendN(6, func(i int) *kgo.Record {
+		id := fmt.Append(nil, prefix, i)
+		return &kgo.Record{Topic: "tickets", Partition: graph.Partition(id, w.partitions), Key: id, Value: []byte(kind)}
+	})
+	w.Wait(5 * time.Second)
+}
+
+func (w *helpDesk) expect(spam, bugs int64) {
+	w.T.Helper()
+	w.Wait(10 * time.Second)
+	w.Same("open tickets", withoutZeros(w.Counts("sums")), withoutZeros(map[string]int64{"spam": spam, "bug": bugs}))
+}
+
+// closeAll expects that no ticket counts any more, and that none has an entry.
+func (w *helpDesk) closeAll() {
+	w.T.Helper()
+	w.setAll("spam", "closed")
+	w.setAll("bug", "closed")
+	w.expect(0, 0)
+	if left := w.entries(); len(left) > 0 {
+		w.T.Errorf("closed tickets have entries: %q", left)
+	}
+}
+
+func (w *helpDesk) entries() map[string]string {
+	last := make(map[string]string)
+	for _, r := range w.Read(contributions) {
+		last[string(r.Key)] = string(r.Value)
+		if r.Value == nil {
+			delete(last, string(r.Key))
+		}
+	}
+	return last
+}
+
+// RoundTrip passes the requests of commands to the instance.
+func (w *helpDesk) RoundTrip(r *http.Request) (*http.Response, error) {
+	page := httptest.NewRecorder()
+	apptest.Local(w.running.App.Handler()).ServeHTTP(page, r)
+	return page.Result(), nil
+}
+
+func (w *helpDesk) command(code int, line string, args ...string) string {
+	w.T.Helper()
+	c := w.config()
+	c.HTTP.Transport, c.Kafka = w, []kgo.Opt{kgo.Dialer(w.Net.DialContext)}
+	e := &verbs.Env{Service: verbs.Service{Config: c, NoSideEffects: true,
+		Topology: func(*registry.Registry) (*topology.Topology, error) { return w.builder().Build() }}}
+	return commandtest.Run(w.T, e, code, line, args...)
+}
+
+func (w *helpDesk) saveAndStop() (dir string) {
+	dir = w.T.TempDir()
+	w.command(0, "savepoint create --execute", dir)
+	w.stop()
+	return dir
+}
+
+func TestStandbyTakesOverTheContributions(t *testing.T) {
+	atHelpDesk(t, func(w *helpDesk) {
+		first := w.running
+		w.start()
+		w.Wait(30 * time.Second)
+		w.OK(first.Stop())
+		w.closeAll()
+	})
+}
+
+// A release without the store reads the input directly, and leaves the offsets of the sorting topic
+// as they are.
+func TestStoreIsFilledAgainAfterAnotherInputHasFedTheTable(t *testing.T) {
+	atHelpDesk(t, func(w *helpDesk) {
+		deploy := func(isSorted bool) {
+			w.stop()
+			w.isSorted = isSorted
+			w.start()
+		}
+		w.setAll("spam", "closed")
+		deploy(true)
+		w.setAll("bug", "closed")
+		w.expect(0, 0)
+		if len(w.Read("app-tickets-sorted-repartition")) == 0 {
+			w.T.Fatal("the tickets were not sorted")
+		}
+		deploy(false)
+		w.setAll("bug", "bug")
+		w.expect(0, 6)
+		w.OK(w.running.Stop())
+		for id := range w.entries() { // that release would not have written them
+			w.SendAtOnce(&kgo.Record{Topic: contributions, Partition: graph.Partition([]byte(id), 2), Key: []byte(id)})
+		}
+		w.isSorted = true
+		w.start()
+		w.closeAll()
+	})
+}
+
+func TestBackfilledRowsAreSubtractedAsTheyWereRecomputed(t *testing.T) {
+	atHelpDesk(t, func(w *helpDesk) {
+		w.command(verbs.Negative, "reconcile --store open")
+		w.command(0, "backfill --execute --no-save open")
+		w.expect(0, 6)
+		w.command(0, "reconcile --store open")
+		w.closeAll()
+	})
+}
+
+func TestRowsOfABackfillOfAllStateGetNewContributions(t *testing.T) {
+	atHelpDesk(t, func(w *helpDesk) {
+		printed := w.command(0, "backfill --all --execute --no-save --save", w.T.TempDir())
+		w.stop()
+		w.command(0, regexp.MustCompile(`savepoint restore \S+ --replace --execute`).FindString(printed))
+		w.start()
+		w.expect(0, 6)
+		w.closeAll()
+	})
+}
+
+func TestCorrectedRowsLeaveTheirGroups(t *testing.T) {
+	atHelpDesk(t, func(w *helpDesk) {
+		w.command(0, "state set"+local+"tickets spam0 bug")
+		w.command(0, "state erase"+local+"tickets spam1")
+		w.command(0, "state erase"+local+"--all-stores spam2")
+		w.command(0, "state erase"+local+"--all-stores bug0")
+		w.expect(3, 6)
+		for _, id := range []string{"spam1", "spam2", "bug0"} {
+			if left := fmt.Sprint(w.entries()); strings.Contains(left, id) {
+				w.T.Errorf("%s is still in %q", id, left)
+			}
+		}
+		w.closeAll()
+	})
+}
+
+func TestContributionsMoveWithTheirRows(t *testing.T) {
+	atHelpDesk(t, func(w *helpDesk) {
+		dir := w.saveAndStop()
+		w.partitions = 4
+		_, err := w.Admin.UpdatePartitions(w.T.Context(), int(w.partitions), "tickets")
+		w.OK(err)
+		w.command(0, "savepoint restore --execute --replace", dir)
+		w.start()
+		w.closeAll()
+	})
+}
+
+func TestRowsFromAFileGetNewContributions(t *testing.T) {
+	atHelpDesk(t, func(w *helpDesk) {
+		w.command(0, "backfill --execute --no-save open")
+		w.expect(0, 6)
+		dir, file := w.saveAndStop(), filepath.Join(w.T.TempDir(), "tickets")
+		var rows []byte
+		for i := range 6 { // the same count, of other tickets
+			rows = fmt.Appendf(rows, `{"key": "spam%d", "value": "bug"}`+"\n", i)
+		}
+		w.OK(os.WriteFile(file, rows, 0o644))
+		w.command(0, "savepoint restore --execute --replace --rows tickets="+file, dir)
+		w.start()
+		w.setAll("bug", "closed")
+		w.expect(0, 6)
+		w.closeAll()
+	})
+}
