@@ -2,6 +2,7 @@ package repair
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
@@ -38,3 +39,23 @@ const (
 	callsService = "calls a service, whose past responses are not known"
 	readsPattern = "reads a pattern, whose past topics are not known"
 )
+
+// WrongFunction returns the next step after a function has given wrong results anywhere.
+func (s Situation) WrongFunction(g *graph.Graph) string {
+	if ObstacleToAll(g) != "" {
+		return s.Reprocess(g)
+	}
+	const first = "once all instances run this build, run `backfill --all"
+	step := first + "`"
+	switch {
+	case s.IsRestored:
+		step = first + " --start SAVEPOINT` with a savepoint from after the last restore"
+	case slices.ContainsFunc(WholeScope(g).Downstream, s.hasCorrectedState):
+		step = first + " --start SAVEPOINT` with a savepoint from after the last erasure"
+	case len(s.Cut) > 0:
+		step = first + " --start SAVEPOINT` with a savepoint from before the affected records"
+	case !s.KnowsInputs:
+		step += ", with --start and an earlier savepoint if retention has removed input"
+	}
+	return step + " (docs/backfill.md)" + s.UnlessCompacted() + s.Conditions()
+}

@@ -4,8 +4,9 @@
 // The commands, in the order of preference:
 //
 //  1. backfill, which only pauses the application. A Scope says whether the topology allows it.
-//  2. A dual run from the earliest records. It runs any operator, but needs all input.
-//  3. savepoint restore --replace. It needs a stop, a savepoint, and the input since.
+//  2. backfill --all, which needs a stop. It replaces any store, if results depend only on inputs.
+//  3. A dual run from the earliest records. It runs any operator, but corrects no output.
+//  4. savepoint restore --replace. It needs a stop, a savepoint, and the input since.
 //
 // The package sends no request. It only has to know whether history may be missing. How much is
 // missing, and for which windows, is the question of recompute.Reach.
@@ -49,7 +50,7 @@ const Restore = "stop the instances, and run `savepoint restore --replace SAVEPO
 func For(g *graph.Graph, s Situation, stores ...string) string {
 	scope := NewScope(g, stores...)
 	if why := scope.Obstacle(); why != "" {
-		return fmt.Sprintf("a backfill is not possible, because %s; %s", why, s.Rebuild(g))
+		return fmt.Sprintf("a backfill of this alone is not possible, because %s; %s", why, s.Rebuild(g))
 	}
 	upstream := scope.Flow.Upstream(nil, scope.Downstream...)
 	flags, explanation := s.historyFlags(scope.Flow, upstream)
@@ -104,8 +105,16 @@ func CanBackfill(g *graph.Graph, s Situation, store string) bool {
 	return scope.Obstacle() == "" && !slices.ContainsFunc(upstream, s.hasCorrectedState)
 }
 
-// Rebuild returns the next step for state that a backfill cannot repair.
+// Rebuild returns the next step for state that the backfill of some stores cannot repair.
 func (s Situation) Rebuild(g *graph.Graph) string {
+	if ObstacleToAll(g) == "" {
+		return s.WrongFunction(g)
+	}
+	return s.RunAgain(g)
+}
+
+// RunAgain is Rebuild for results that no recomputation gives, so that instances must.
+func (s Situation) RunAgain(g *graph.Graph) string {
 	between := g.Between()
 	// A dual run has its own copies of these topics, so it cannot restore a table from one.
 	restoresFromCopy := slices.ContainsFunc(g.Stores(), func(d *state.Decl) bool {
@@ -122,7 +131,7 @@ func (s Situation) Rebuild(g *graph.Graph) string {
 	return "rebuild all state with `dualrun start LABEL --from earliest`" + s.UnlessCompacted() + s.sideEffects()
 }
 
-// UnlessCompacted returns the condition of a rebuild by a dual run, as the end of a step.
+// UnlessCompacted returns the condition of a rebuild from the inputs, as the end of a step.
 func (s Situation) UnlessCompacted() string {
 	if len(s.Compacted) == 0 {
 		return ""

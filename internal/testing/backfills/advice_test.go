@@ -3,6 +3,7 @@
 package backfills
 
 import (
+	"context"
 	"regexp"
 	"strings"
 	"testing"
@@ -38,7 +39,7 @@ func (w *world) accepts(step, savepoint string) {
 }
 
 func TestRecommendedRepairIsAccepted(t *testing.T) {
-	const dualRun, restore = "dualrun start LABEL --from earliest", "savepoint restore --replace SAVEPOINT"
+	const all, dualRun = "backfill --all", "dualrun start LABEL --from earliest"
 	afterProcessor := func(b build) {
 		ended := trips(b.Stream(usage), processor.StreamTime, 22*time.Minute)
 		if !b.isOld {
@@ -59,6 +60,10 @@ func TestRecommendedRepairIsAccepted(t *testing.T) {
 		added(operators["count"])(b)
 		b.Stream(output[string, int64](b, ".table")).GroupByKey().Count("updates", few)
 	}
+	afterCall := added(func(_ build, in topology.Stream[string, int64]) {
+		call := func(_ context.Context, _ string, n int64) (int64, error) { return n, nil }
+		in.LookUpAsync("x", topology.Calls{AtOnce: 1, Timeout: time.Second}, call).GroupByKey().Count("s", few)
+	})
 	nothing := func(*world) {}
 	cut := func(w *world) { w.expire(2, 2) }
 	for _, c := range []struct {
@@ -80,11 +85,12 @@ func TestRecommendedRepairIsAccepted(t *testing.T) {
 			w.exits(0, "savepoint restore --replace --execute "+dir)
 			w.deploy(true)
 		}, "backfill s --start SAVEPOINT" + accepting},
-		{"before a processor", beforeProcessor, nothing, dualRun},
-		{"before a processor, cut", beforeProcessor, cut, restore},
-		{"TTL after a processor", expiresAfterProcessor, nothing, dualRun},
-		{"distinct count with a TTL after a processor", distinctAfterProcessor, nothing, dualRun},
+		{"before a processor", beforeProcessor, nothing, all},
+		{"before a processor, cut", beforeProcessor, cut, all + " --start SAVEPOINT"},
+		{"TTL after a processor", expiresAfterProcessor, nothing, all},
+		{"distinct count with a TTL after a processor", distinctAfterProcessor, nothing, all},
 		{"an output is read again", readAgain, nothing, dualRun + " --sole-writer"},
+		{"after a call, cut", afterCall, cut, "savepoint restore --replace SAVEPOINT"},
 	} {
 		inWorld(t, c.name, c.job, func(w *world) {
 			w.deploy(true)
@@ -97,7 +103,7 @@ func TestRecommendedRepairIsAccepted(t *testing.T) {
 			}
 			w.deploy(false)
 			w.traffic(5)
-			if !strings.HasPrefix(c.want, "backfill") {
+			if !strings.HasPrefix(c.want, "backfill s") {
 				w.exits(verbs.Negative, "backfill s", c.want)
 			}
 			w.accepts(c.want, dir)

@@ -116,7 +116,7 @@ func TestWindowsDownstreamOfAProcessorAreRepaired(t *testing.T) {
 			w.isOrdered = true
 			w.history()
 			untouched := w.keeps("app.table")
-			w.exits(0, repairHours, "Output app.table is not corrected", "savepoint restore --replace")
+			w.exits(0, repairHours, "Output app.table is not corrected", "backfill --all")
 			untouched()
 			w.equalsTwin(".finals")
 			w.continuesLikeTwin()

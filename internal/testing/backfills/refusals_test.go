@@ -4,6 +4,7 @@ package backfills
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -41,7 +42,11 @@ func TestUncoveredOperatorsAreRefusedByName(t *testing.T) {
 		"reads a pattern":  func(b build) { b.StreamMatching(usage, "usage.*", 2).GroupByKey().Count("s", few) },
 		`"s" is versioned`: func(b build) { b.VersionedTable("s", usage, few, time.Hour).Store() },
 	} {
-		inWorld(t, want, j, func(w *world) { w.exits(verbs.Negative, execute+"s", want, "dualrun start") })
+		next := "backfill --all"
+		if strings.Contains(want, "service") || strings.Contains(want, "pattern") {
+			next = "dualrun start"
+		}
+		inWorld(t, want, j, func(w *world) { w.exits(verbs.Negative, execute+"s", want, next) })
 	}
 }
 

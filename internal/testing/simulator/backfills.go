@@ -35,7 +35,7 @@ const (
 
 // The refusals that the manual lists.
 var (
-	lastingRefusal = regexp.MustCompile(`rebuild all state with|savepoint restore --replace|` +
+	lastingRefusal = regexp.MustCompile(`rebuild all state with|backfill --all|savepoint restore --replace|` +
 		`backfill the stores downstream|--allow-missing-history|after the last rescaling`)
 	// Until the verdict, the simulator keeps all input. So these gaps are none.
 	harmlessGaps    = regexp.MustCompile(`^((a restore or a dual run has set|compaction may have)[^;]*; )+right values`)

@@ -47,8 +47,12 @@ func (p *Plan) checkWallTimers(ctx context.Context, run *recompute.Run) error {
 		}
 		for _, work := range agenda {
 			if work.Kind.IsOnWall() && slices.Contains(processors, work.Node) {
-				return p.refuseForRebuild(ctx, "processor %q has wall-clock timers, which cannot be repeated",
-					work.Node.Label())
+				next := p.c.Situation(ctx).RunAgain(p.job.Graph)
+				if p.o.All { // a dual run corrects no output
+					next = p.c.Repairs.Reprocess(p.job.Graph)
+				}
+				return savepoint.Refuse("processor %q has wall-clock timers, which cannot be repeated; %s",
+					work.Node.Label(), next)
 			}
 		}
 	}
@@ -173,7 +177,7 @@ func (p *Plan) uncorrectedOutputs() (all []Uncorrected) {
 		if out == nil || out.Repartition || slices.Contains(s.downstream, sink) {
 			continue
 		}
-		u := Uncorrected{Name: cmp.Or(out.Name, sink.Label()), Step: p.c.Repairs.Reprocess(p.job.Graph)}
+		u := Uncorrected{Name: cmp.Or(out.Name, sink.Label()), Step: p.c.Repairs.WrongFunction(p.job.Graph)}
 		if tables := filter(s.records.Upstream(isTable, sink), canBeNamed); len(tables) > 0 {
 			u.Step = fmt.Sprintf("name store %q too", tables[0].WrittenStore)
 		}
