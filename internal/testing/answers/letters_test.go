@@ -70,7 +70,7 @@ func TestDeadLetterOfAHeldRecordNamesItsOperatorAndTheRestore(t *testing.T) {
 		send("1")
 		send("0") // it ends the wait of the record before
 		for _, command := range []string{"dlq list", "dlq replay"} {
-			w.run(0, command).Says(`1 no-source: they were held back or made by "sorted"`, "savepoint restore --replace SAVEPOINT").
+			w.run(0, command).Says(`1 no-source: they were held back or made by "sorted"`, "backfill --all").
 				Lacks("no topic")
 		}
 		w.OK(r.Stop())

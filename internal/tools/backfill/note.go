@@ -50,7 +50,7 @@ func (x *execution) watchFailures(h *local.Hooks) {
 func (x *execution) writeNote(ctx context.Context, at recompute.Position) error {
 	hasCorrectedKey := slices.ContainsFunc(x.Corrections, func(c *Correction) bool { return len(c.Outcomes) > 0 })
 	lacksMoreThanStart := slices.ContainsFunc(x.reach.Of(x.scope.writers...), func(l recompute.Limit) bool {
-		return l.Kind != recompute.Retention && l.Kind != recompute.ShortStart // Since stands for these
+		return !x.o.All && l.Kind != recompute.Retention && l.Kind != recompute.ShortStart // Since stands for these
 	})
 	note := backfilled.Note{Stamp: x.stamp, Since: x.replacedSince(), Failures: x.failures,
 		IsDoubted: hasCorrectedKey || lacksMoreThanStart, Inputs: make(map[string][]backfilled.Range),
@@ -79,7 +79,25 @@ func (x *execution) writeNote(ctx context.Context, at recompute.Position) error 
 			note.Kept[s.Full()] = meta.BackfillStamp(s.Decl, present)
 		}
 	}
+	note.LastAll = lastAll(present)
+	if x.o.All {
+		letters, err := dlq.Ends(ctx, x.c)
+		if err != nil {
+			return err
+		}
+		note.Letters, note.Earlier[""] = letters, lastAll(saved) // for the nodes without a store
+		for _, out := range filter(x.outputs, func(out *output) bool { return out.IsCorrected }) {
+			note.Outputs = append(note.Outputs, out.Name)
+		}
+	}
 	return note.Write(ctx, x.c.Cluster)
+}
+
+func lastAll(offsets []meta.Committed) (stamp int64) {
+	for i := range offsets {
+		stamp = max(stamp, offsets[i].Meta.RecomputedAt())
+	}
+	return stamp
 }
 
 // unreadReplays returns the records within the span whose copies are after a position. The

@@ -36,7 +36,24 @@ type Note struct {
 	// IsDoubted is set if the rows may lack any record of the ranges.
 	IsDoubted bool     `json:"doubted,omitzero"`
 	Failures  Failures `json:"failures,omitzero"`
+
+	// LastAll is the stamp of the last `backfill --all` before this one. Its restore has created the
+	// repartition topics of Inputs.
+	LastAll int64 `json:"last_all,omitzero"`
+	// Letters is set by `backfill --all`. It has the ends of the topics of letters, by Letter.Log.
+	Letters map[string]int64 `json:"letters,omitzero"`
+	// Outputs are the topics that `backfill --all` has corrected.
+	Outputs []string `json:"outputs,omitempty"`
 }
+
+// Letter is the place of a dead letter.
+type Letter struct {
+	Log    string // the partition, with the id of its topic
+	Offset int64
+}
+
+// Follows reports whether the note is that of a `backfill --all` after a letter. n may be nil.
+func (n *Note) Follows(l Letter) bool { return n != nil && l.Offset < n.Letters[l.Log] }
 
 // Range has the offsets from From to End-1. The application was paused at End.
 type Range struct {

@@ -1,6 +1,8 @@
 package backfilled
 
 import (
+	"slices"
+
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -17,8 +19,10 @@ const (
 // Question asks whether a backfill has counted a record in a store.
 type Question struct {
 	Record
-	Store *state.Decl
-	Way   []string // the names of the nodes through which records reach the store, and its own
+	Letter Letter
+	Store  *state.Decl // is empty for a sink, and for a processor
+	Output string      // is set to ask whether a topic has got the record's results instead
+	Way    []string    // the names of the nodes through which records reach the store, and its own
 	// RestoredAt is meta.Meta.RestoredAt. IsBeforeReset is set if the record failed before the last
 	// reset, and so before any restore.
 	RestoredAt    int64
@@ -40,6 +44,12 @@ func (all Notes) HasCounted(stamp int64, q *Question) Answer {
 		return Maybe
 	case q.IsInternal && q.IsBeforeReset && !isRestored: // the note has the offsets of a later topic
 		return Maybe
+	case n.Letters != nil && !n.Follows(q.Letter): // its offset may be one of a new repartition topic
+		return No
+	case q.Output != "" && !slices.Contains(n.Outputs, q.Output):
+		return all.before(n, map[string]int64{q.Store.Full(): n.LastAll}, q)
+	case q.IsInternal && all[n.LastAll].Follows(q.Letter): // the note has the offsets of a later topic
+		return min(n.Failures.Passed(&q.Record, q.Way), Maybe)
 	}
 	kept := min(all.before(n, n.Kept, q), Maybe) // it is not known whether the record's row was kept
 	return max(kept, all.inNewRows(n, q))

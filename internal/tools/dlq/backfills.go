@@ -1,7 +1,6 @@
 package dlq
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -40,9 +39,10 @@ func (l *Letter) failed(isInternal bool) backfilled.Record {
 
 // backfills knows those that the state of the application comes from.
 type backfills struct {
-	stamps     map[*graph.Node]int64    // of the nodes that write a backfilled store
+	stamps     map[*graph.Node]int64    // of the nodes that write a backfilled store, and all others after --all
 	ways       map[*graph.Node][]string // likewise: see backfilled.Question
 	restoredAt int64
+	all        int64 // the stamp of the last `backfill --all`
 	notes      func() (backfilled.Notes, error)
 }
 
@@ -51,12 +51,14 @@ func findBackfills(ctx context.Context, c *admin.Client, flow *graph.Flow, offse
 	var committed []meta.Committed
 	for _, o := range offsets {
 		committed, b.restoredAt = append(committed, o.Committed), max(b.restoredAt, o.Meta.RestoredAt())
+		b.all = max(b.all, o.Meta.RecomputedAt())
 	}
 	for _, n := range flow.Nodes {
-		if n.WrittenStore == "" {
-			continue
+		stamp := b.all
+		if n.WrittenStore != "" {
+			stamp = meta.BackfillStamp(flow.StoreOf(n), committed)
 		}
-		if stamp := meta.BackfillStamp(flow.StoreOf(n), committed); stamp > 0 {
+		if stamp > 0 {
 			b.stamps[n] = stamp
 			for _, above := range flow.Upstream(nil, n) {
 				b.ways[n] = append(b.ways[n], above.Name)
@@ -71,7 +73,31 @@ func findBackfills(ctx context.Context, c *admin.Client, flow *graph.Flow, offse
 	return b
 }
 
-// counted answers whether a backfill has counted the record of a letter in the store of a node.
+// isBeforeAll reports whether a letter is known to be from before the last `backfill --all`.
+func (b *backfills) isBeforeAll(l *Letter) bool {
+	if b.all == 0 {
+		return false
+	}
+	notes, _ := b.notes()
+	return notes[b.all].Follows(l.place())
+}
+
+func (l *Letter) place() backfilled.Letter {
+	return backfilled.Letter{Log: l.at.log, Offset: l.at.offset}
+}
+
+// Ends returns the places of the next letters.
+func Ends(ctx context.Context, c *admin.Client) (map[string]int64, error) {
+	ranges, err := letterRanges(ctx, c, cluster.Written)
+	ends := make(map[string]int64)
+	for _, r := range ranges {
+		ends[logOf(r)] = r.End
+	}
+	return ends, err
+}
+
+// counted answers whether a backfill has counted the record of a letter in the store of a node, or
+// has sent it to the topic of a sink.
 //
 // Each backfill notes in the control topic which records it has processed. It has not counted a
 // record that came after it, that failed in it too, that retention had removed, or that is from
@@ -87,8 +113,12 @@ func (f *forecast) counted(n *graph.Node, l *Letter, isBeforeReset bool) backfil
 		return backfilled.No
 	}
 	notes, _ := b.notes() // without them, the answer is uncertain
-	return notes.HasCounted(b.stamps[n], &backfilled.Question{Record: l.failed(f.inputs[l.topic].isInternal),
-		Store: f.far.StoreOf(n), Way: b.ways[n], RestoredAt: b.restoredAt, IsBeforeReset: isBeforeReset})
+	q := &backfilled.Question{Record: l.failed(f.inputs[l.topic].isInternal), Letter: l.place(),
+		Store: f.far.StoreOf(n), Way: b.ways[n], RestoredAt: b.restoredAt, IsBeforeReset: isBeforeReset}
+	if out := f.far.Output[n]; out != nil {
+		q.Output = f.endName(n)
+	}
+	return notes.HasCounted(b.stamps[n], q)
 }
 
 // warnOfBackfills answers whether a replay would count the record a second time after a backfill.
@@ -101,7 +131,20 @@ func (f *forecast) warnOfBackfills(l *Letter, r *route, isBeforeReset bool) back
 	isHarmless := func(n *graph.Node) bool { return n.ReplacesRows || f.loses(n, l) }
 	reached := f.far.Downstream(isHarmless, r.failed)
 	stores, twice := make(map[backfilled.Answer]names), make(map[backfilled.Answer]names)
-	ends := f.besideTables(r.failed)
+	var ends names
+	for _, n := range f.besideTables(r.failed) {
+		answer := backfilled.No
+		if f.far.Output[n] != nil || n.IsProcessor || n.WrittenStore != "" { // only --all reaches these
+			answer = f.counted(n, l, isBeforeReset)
+		}
+		if answer != backfilled.No && slices.Contains(reached, n) {
+			twice[answer] = twice[answer].with(f.endName(n))
+		}
+		isEnd := f.far.Output[n] != nil || n.IsProcessor || len(f.far.After[n]) == 0
+		if answer != backfilled.Yes && isEnd {
+			ends = ends.with(f.endName(n))
+		}
+	}
 	for _, n := range f.far.Downstream(nil, r.failed) {
 		if !f.writesTable(n) {
 			continue
@@ -149,19 +192,25 @@ func (f *forecast) canBackfill(n *graph.Node) bool {
 	return can
 }
 
-// besideTables returns the outputs, processors and other ends that a record reaches from a node
-// without passing a table. The backfill of a table gives them nothing.
-func (f *forecast) besideTables(from *graph.Node) (ends names) {
-	for _, n := range f.far.Downstream(f.writesTable, from) {
-		switch out := f.far.Output[n]; {
-		case f.writesTable(n):
-		case out != nil && !out.Repartition:
-			ends = ends.with(cmp.Or(out.Name, n.Label()))
-		case n.IsProcessor || len(f.far.After[n]) == 0:
-			ends = ends.with(n.Label())
+// besideTables returns the outputs, processors, other stores and ends that a record reaches from a
+// node without passing a table. The backfill of a table gives them nothing.
+func (f *forecast) besideTables(from *graph.Node) []*graph.Node {
+	return slices.DeleteFunc(f.far.Downstream(f.writesTable, from), func(n *graph.Node) bool {
+		if out := f.far.Output[n]; out != nil {
+			return out.Repartition
 		}
+		// A record that has passed a deduplication or a buffer has left no row that counts.
+		keepsRecords := n.IsProcessor || n.WrittenStore != "" && !f.far.StoreOf(n).Layout.IsByID && !n.Sorts()
+		return f.writesTable(n) || !keepsRecords && len(f.far.After[n]) > 0
+	})
+}
+
+// endName returns the name of such a node in a warning.
+func (f *forecast) endName(n *graph.Node) string {
+	if out := f.far.Output[n]; out != nil && out.Name != "" {
+		return out.Name
 	}
-	return ends
+	return n.Label()
 }
 
 // nextStep says what must be done before a dead letter can be dismissed without a loss.

@@ -1,15 +1,12 @@
 package dlq
 
-import (
-	"fmt"
-
-	"github.com/kolkstreams/kolk/internal/engine/repair"
-)
+import "fmt"
 
 // HeldLetters counts the letters of records that an operator has held back, or that its timer has
 // sent. They name that operator in place of a topic and an offset.
 type HeldLetters struct {
 	present, beforeReset heldGroup
+	repair               string // the step that processes their input again
 }
 
 type heldGroup struct {
@@ -37,8 +34,9 @@ func (h *HeldLetters) Describe() (lines []string) {
 				"and cannot be replayed; %s", g.count, NoSource, g.operators, step))
 		}
 	}
-	describe(h.present, "to process their input again, fix the cause, "+repair.Restore)
+	describe(h.present, "to process their input again, fix the cause, and then, "+h.repair)
 	// The restore may have been done for these letters. It must not be advised for ever.
-	describe(h.beforeReset, "they are from before a reset or a restore; if that has read their input again, dismiss them")
+	describe(h.beforeReset, "they are from before a reset, a restore or `backfill --all`; "+
+		"if that has read their input again, dismiss them")
 	return lines
 }

@@ -91,6 +91,7 @@ func List(ctx context.Context, c *admin.Client, catalog *text.Catalog, o Options
 	out := &Listing{Letters: []Letter{}, Sources: map[string]int{}, Warnings: map[string]int{}, States: map[string]int{},
 		Risks: map[string]int{}, IsRestored: s.backfills.restoredAt > 0, Aliases: c.Graph.Aliases(), scanner: s}
 	out.HasUnreadKept, out.HasOlderKept = left == allUnread, left == olderUnread
+	out.Held.repair = s.situation.WrongFunction(c.Resolved())
 	missing := setOf(slices.Concat(o.IDs, o.Except))
 	s.passed = func(id string) { delete(missing, id) }
 	err = s.scan(ctx, entries, func(l *Letter) error {
@@ -101,7 +102,7 @@ func List(ctx context.Context, c *admin.Client, catalog *text.Catalog, o Options
 			out.noteRisks(l, o.selects(l))
 		}
 		if l.State == NoSource && l.Sender != "" {
-			out.Held.add(out.Aliases.Label(l.Sender), l.isBeforeReset)
+			out.Held.add(out.Aliases.Label(l.Sender), l.isBeforeReset || s.backfills.isBeforeAll(l))
 		}
 		if out.States[l.State]++; !o.selects(l) {
 			return nil
