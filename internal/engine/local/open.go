@@ -91,7 +91,7 @@ type Hooks struct {
 	Wrote func(sub *graph.Sub, partition int32, topic string, key []byte)
 	// Produced is Output with the partition, which is -1 if any will do.
 	Produced func(topic string, partition int32, r engine.Record) error
-	// Queued gets each record of a sorted topic with its offset, and the first offset that is not done.
+	// Queued gets each record of a sorted topic, and the first offset there that is not done.
 	Queued func(p Partition, r *engine.Record, next int64) error
 	// Step is called after each record. With it, operators hold nothing back until a commit.
 	Step func(*Task, *engine.Rec, Origin) error

@@ -4,16 +4,26 @@ package backfills
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"net"
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/internal/testing/tier"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
 )
 
 func containsAll(text string, parts []string) bool {
@@ -28,7 +38,7 @@ func containsAll(text string, parts []string) bool {
 const corrections = "--table app.fees --table app.finals"
 
 func TestAllRepairsAWrongFunctionUnderTraffic(t *testing.T) {
-	const sendsPast = "run: app backfill --all --send-past app.fees,app.finals --execute"
+	const sendsPast = "run: app backfill --all --send-past app.fees --send-past app.finals --execute"
 	for bug, advice := range map[string]string{truncates: sendsPast, skipsShop: sendsPast,
 		billsTests: "--table app.fees deletes them"} {
 		inShop(t, bug, delivery(bug), func(s *shop) {
@@ -105,6 +115,240 @@ func TestAllLeavesTheOperatorsPause(t *testing.T) {
 		w.exits(0, "resume --execute", `"maintenance"`)
 		w.endsLikeTwin()
 	})
+}
+
+func (s *letterShop) repair(flags string) {
+	s.T.Helper()
+	restore, _ := s.recompute(flags)
+	s.stop()
+	s.exits(0, restore)
+	s.deploy(false)
+}
+
+func TestAllTellsWhichLettersCount(t *testing.T) {
+	for _, repartitions := range []bool{false, true} {
+		in := func(name string, s letterShop, body func(*letterShop)) {
+			s.repartitions = repartitions
+			withLetter(t, fmt.Sprint(name, " ", repartitions), s, body)
+		}
+		in("counted", letterShop{}, func(s *letterShop) {
+			s.repair("")
+			s.replays("", 0, 202, `counts twice in "s"`, "dismiss it")
+		})
+		in("fails again", letterShop{alwaysFails: 100}, func(s *letterShop) {
+			s.repair("")
+			s.alwaysFails = 0
+			s.deploy(false)
+			s.replays("", 1, 202)
+			s.repair("")
+			s.replays("", 0, 202)
+		})
+		in("fails later", letterShop{}, func(s *letterShop) {
+			s.repair("")
+			s.exits(0, "dlq dismiss --execute dead/0@0")
+			s.deploy(true)
+			s.put("usage", "100") // in a new repartition topic, at an offset that the note has
+			s.deploy(false)
+			s.replays("", 1, 402)
+		})
+		in("replayed before", letterShop{}, func(s *letterShop) {
+			s.replays("", 1, 202)
+			s.repair("")
+			s.put("usage", "2")
+			s.replays("", 0, 206)
+			s.exits(0, "reconcile")
+		})
+		in("sent to an output", letterShop{hasSink: true, lacksTotal: true}, func(s *letterShop) {
+			s.repair("")
+			s.exits(0, "dlq list", "1 waiting")
+			s.repair("--send-past app.finals")
+			s.exits(0, "dlq list", `twice in "app.finals"`, "1 risky")
+			s.repair("")
+			s.exits(0, "dlq list", `twice in "app.finals"`, "1 risky")
+		})
+	}
+	withLetter(t, "the copy is unread", letterShop{}, func(s *letterShop) {
+		s.stop()
+		s.exits(0, "dlq replay --execute", "Letters sent: 1.")
+		s.repair("")
+		s.Wait(10 * time.Second)
+		s.replays("", 0, 202)
+	})
+}
+
+func TestAllKeepsErasedKeysErased(t *testing.T) {
+	inWorld(t, "table", groups, func(w *world) {
+		w.history()
+		w.exits(0, erase+"s c1")
+		w.exits(0, "state set --execute --instance localhost:1 s c2 5")
+		dir := w.repair("", "stays erased in s", "is recomputed from all its records in s")
+		rows, twins := w.rows("app-s-changelog"), w.rows("ref-s-changelog")
+		delete(twins, "c1")
+		if !maps.Equal(rows, twins) {
+			w.T.Errorf("the rows are %q, want %q", rows, twins)
+		}
+		if _, saved := w.command(w.T.Context(), "savepoint inspect --rows s "+dir); strings.Contains(saved, "c1") {
+			w.T.Errorf("the savepoint has the key: %s", saved)
+		}
+		_, text := w.command(w.T.Context(), "backfill --all")
+		if !strings.Contains(text, "stays erased") || strings.Contains(text, "that was set") {
+			w.T.Errorf("the journal must keep only the erasure: %s", text)
+		}
+	})
+	inWorld(t, "processor", readingBills, func(w *world) {
+		w.history()
+		w.exits(0, erase+"held c1")
+		w.exits(verbs.Negative, "backfill --all", `erased from store "held"`, "--start")
+		w.exits(0, "backfill --all --start "+w.savepoint())
+	})
+}
+
+func TestAllRestoresTheKeysThatOnlyTheBugHasWritten(t *testing.T) {
+	type table = topology.Table[string, int64]
+	for name, c := range map[string]struct {
+		then      func(table) table
+		isRefused bool
+	}{
+		"rows":        {func(t table) table { return t }, false},
+		"mapped rows": {func(t table) table { return t.MapValues(func(n int64) int64 { return -n }) }, true},
+	} {
+		inWorld(t, name, func(b build) {
+			billed := b.Stream(usage).Filter(func(_ string, n int64) bool { return b.isOld || n < 100 })
+			c.then(billed.GroupByKey().Reduce("s", few, sum)).To(output[string, int64](b, ".table"))
+		}, func(w *world) {
+			w.compacts("app.table")
+			w.begin(false)
+			w.sendAt("known", 1)
+			start := "--start " + w.savepoint()
+			w.deploy(true)
+			w.sendAt("new", 100)
+			w.Compact()
+			w.deploy(false)
+			w.repair(start, "Records sent to app.table: 1.")
+			w.equalsTwin(".table")
+
+			w.deploy(true)
+			w.sendAt("known", 101)
+			w.Compact()
+			w.deploy(false)
+			if c.isRefused {
+				isUnchanged := w.keeps("app.table")
+				w.exits(0, "backfill --all "+start, "whose right values are not known: 1")
+				w.exits(verbs.Negative, w.all(start), "1 keys of app.table", "--table app.table")
+				isUnchanged()
+				w.repair(start+" --table app.table", "Records sent to app.table: 1.")
+				return
+			}
+			w.repair(start, "Records sent to app.table: 1.")
+			w.equalsTwin(".table")
+		})
+	}
+}
+
+func (w *world) compacts(topic string) {
+	_, err := w.Admin.AlterTopicConfigs(w.T.Context(), []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact")}}, topic)
+	w.OK(err)
+}
+
+func TestAllRemovesWhatAKilledRunHasLeft(t *testing.T) {
+	inWorld(t, "all", totals, func(w *world) {
+		w.history()
+		parent := w.T.TempDir()
+		left, foreign := filepath.Join(parent, "app-recomputed-1"), filepath.Join(parent, "app-recomputed-2")
+		for _, dir := range []string{left, foreign} {
+			w.OK(os.MkdirAll(filepath.Join(dir, "unfinished"), 0o700))
+			w.OK(os.WriteFile(filepath.Join(dir, "0-0.zst"), nil, 0o600))
+		}
+		w.OK(os.WriteFile(filepath.Join(foreign, "notes.txt"), nil, 0o600))
+		_, finished := w.recompute("--save " + parent)
+		_, newest := w.recompute("--save " + parent)
+		if dirs, _ := filepath.Glob(filepath.Join(parent, "*")); !slices.Equal(dirs, []string{foreign, finished, newest}) {
+			w.T.Errorf("the directories are %q", dirs)
+		}
+	})
+}
+
+func TestAllRefusesBeforeItWrites(t *testing.T) {
+	refuses := func(w *world, texts ...string) {
+		w.T.Helper()
+		isUnchanged := w.keeps("app.table", "app.finals")
+		w.exits(verbs.Negative, "backfill --all", texts...)
+		w.exits(verbs.Negative, w.all(""), texts...)
+		isUnchanged()
+	}
+	inWorld(t, "retention", groups, func(w *world) {
+		w.begin(false)
+		w.traffic(30)
+		dir := w.savepoint()
+		w.expire(2, 2)
+		w.deploy(true)
+		w.traffic(30)
+		w.deploy(false)
+		refuses(w, "retention has removed records of usage", "--start")
+		w.repair("--start " + dir)
+		w.endsLikeTwin()
+		w.exits(0, "reconcile --start "+dir)
+	})
+	inWorld(t, "wall clock", bills(func(in topology.Stream[string, int64]) topology.Stream[string, int64] {
+		return trips(in, processor.WallTime, time.Minute)
+	}), func(w *world) {
+		w.history()
+		refuses(w, "wall-clock timers", "savepoint restore --replace")
+	})
+	inWorld(t, "read again", func(b build) {
+		totals(b)
+		b.Stream(output[string, int64](b, ".table")).GroupByKey().Count("updates", few)
+	}, func(w *world) {
+		w.deploy(false)
+		refuses(w, "which the topology reads again", "savepoint restore --replace")
+	})
+	inWorld(t, "flags", totals, func(w *world) {
+		w.deploy(false)
+		for _, flags := range []string{"", "s --all", "s --table app.table", "--all --allow-missing-history",
+			"--all --table app.table --send-past app.table"} {
+			w.exits(verbs.Usage, "backfill "+flags)
+		}
+		w.exits(verbs.Negative, "backfill --all --table typo", `"typo"`)
+	})
+}
+
+func TestAllRepairsEachOperator(t *testing.T) {
+	all := maps.Clone(operators)
+	all["suppression"] = func(b build, in topology.Stream[string, int64]) {
+		in.GroupByKey().Reduce("s", few, sum).Suppress("held", topology.UntilTimeLimit(20*time.Minute)).
+			To(output[string, int64](b, ".table"))
+	}
+	all["left join"] = func(b build, in topology.Stream[string, int64]) {
+		thirds := in.Filter(func(_ string, n int64) bool { return n%3 == 0 })
+		in.LeftJoin("joined", thirds, window.Following(20*time.Minute), func(n int64, _ *int64) int64 { return n }).
+			GroupByKey().Reduce("s", few, sum).To(output[string, int64](b, ".table"))
+	}
+	all["source is changelog"] = func(b build, in topology.Stream[string, int64]) {
+		plans := b.Table("plans", topology.NewTopic("customers", serde.String(), serde.String()), few,
+			topology.SourceIsChangelog())
+		in.JoinTable(plans, func(n int64, _ string) int64 { return n }).GroupByKey().Reduce("s", few, sum).
+			To(output[string, int64](b, ".table"))
+	}
+	for name, declare := range all {
+		// The bug changes values, and drops records.
+		j := func(b build) {
+			declare(b, b.priced().Filter(func(_ string, n int64) bool { return !b.isOld || n%8 != 0 }))
+		}
+		inWorld(t, name, j, func(w *world) {
+			w.isOrdered = true
+			if name == "source is changelog" {
+				w.compacts("customers")
+			}
+			w.history()
+			flags := ""
+			if _, plan := w.command(w.T.Context(), "backfill --all"); strings.Contains(plan, "Output app.finals") {
+				flags = "--table app.finals"
+			}
+			w.repair(flags)
+			w.continuesLikeTwin()
+			w.equalsTwin(".table", ".finals")
+		})
+	}
 }
 
 // killedAt runs a command that dies at its request number n. It reports whether there was one.

@@ -3,6 +3,7 @@ package backfill
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -38,7 +39,10 @@ func (x *execution) finishAll(ctx context.Context, at recompute.Position, h hori
 	if err != nil {
 		return err
 	}
-	if err := x.correctOutputs(ctx, at, h); err != nil {
+	err = x.correctOutputs(ctx, at, h)
+	if errors.Is(err, savepoint.ErrRefused) {
+		return err
+	} else if err != nil {
 		return passing{err}
 	}
 	const unfinished = "the outputs are corrected, but %s: %w; run the command again"
@@ -72,6 +76,7 @@ func (x *execution) correctOutputs(ctx context.Context, at recompute.Position, h
 	x.o.Note("Writing the recomputed state, and the corrections.")
 	for _, step := range []func(context.Context) error{
 		func(ctx context.Context) error { return x.walkAll(ctx, txn, h) },
+		func(context.Context) error { return x.checkUnknownKeys() },
 		func(context.Context) error { return x.saved.Flush() }, // a full disk shows before the commit
 		txn.Flush,
 		func(ctx context.Context) error { return x.writeNote(ctx, at) },
@@ -113,7 +118,7 @@ func (x *execution) walkAll(ctx context.Context, txn *amend.Transaction, h horiz
 		if txn != nil && out.IsCorrected {
 			send = func(r row) error { return txn.Send(ctx, out.Name, r.partition, r.Record) }
 		}
-		writers = append(writers, x.outputWriter(out, filters[i], send))
+		writers = append(writers, x.withoutUnknownKeys(out, x.outputWriter(out, filters[i], send)))
 	}
 	err = walk(l.want, l.got, len(writers), func(i int, want, got []row) error {
 		return cmp.Or(ctx.Err(), writers[i](want, got))

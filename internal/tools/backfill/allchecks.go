@@ -24,6 +24,7 @@ import (
 func (p *Plan) Rehearse(ctx context.Context) error {
 	x := &execution{Plan: p, ledger: newLedger(p)}
 	defer x.ledger.close()
+	p.isRehearsal = true
 	return x.recompute(ctx, func() error {
 		if err := x.catchUp(ctx); err != nil {
 			return err
@@ -52,6 +53,9 @@ func (p *Plan) checkWholeHistory(at recompute.Position) error {
 		// With order, a join finds the same rows whenever it runs, so the difference is the fix's. Rows
 		// that are gone have a cause of their own.
 		case l.Kind == recompute.FewerRows && p.job.Graph.IsOrdered:
+		case p.isRehearsal && (l.Kind == recompute.FewerRows || l.Kind == recompute.NoLongerAhead):
+			// The application's totals of dropped records are from another position than the run's.
+			p.MayBeMissing = appendNew(p.MayBeMissing, l.Why)
 		case l.Kind == recompute.ShortStart && p.job.SinceOf(l.Node, at) >= l.Since: // the application lacks them too
 			p.since = max(p.since, l.Since)
 		case l.Kind == recompute.Failure:
@@ -96,7 +100,8 @@ func (s *store) isTable() bool {
 
 // hasTable reports whether the operator of a store has such a store.
 func (s *scope) hasTable(x *store) bool {
-	return slices.ContainsFunc(s.stores, func(other *store) bool { return other.isTable() && overlap(other.nodes, x.nodes) })
+	isOwnTable := func(other *store) bool { return other.isTable() && overlap(other.nodes, x.nodes) }
+	return slices.ContainsFunc(s.stores, isOwnTable)
 }
 
 // mayDifferInTime reports whether it does no harm if a node is at another event time than in the

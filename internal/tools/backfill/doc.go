@@ -38,6 +38,23 @@
 //     its rows in all stores downstream too, unless it is older than its store.
 //   - Only differences are written, so a second run writes no row and no result.
 //
+// # All state
+//
+// Options.All replaces no changelog record. The rows of a join have running numbers, and neither
+// they nor versions can be deleted, so only new topics replace every store. Steps 1 to 3 are the
+// same, with the checks of allchecks.go. Then (all.go):
+//
+//  4. The recomputation's rows, waiting records (tails.go) and offsets go to a savepoint. A
+//     transaction gets the results that differ, and commits.
+//  5. The savepoint is sealed. So it has the ends of the corrected outputs, from which a later
+//     recomputation can start, and none exists for outputs that were not corrected.
+//  6. The operator's pause takes over from the lease.
+//  7. `savepoint restore --replace` refuses if the offsets have moved. It ends that pause while it
+//     holds its lock, and leaves no trace of a reset or a restore (package replace).
+//
+// A command that dies before step 6 leaves the old state running. One that dies later leaves it
+// paused. A second run sends what differs then, and its savepoint outdates the first.
+//
 // # Which windows are kept
 //
 // A window is kept if it begins before the latest of these times (recompute.Reach):

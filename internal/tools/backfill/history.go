@@ -34,7 +34,8 @@ func (p *Plan) checkHistory(ctx context.Context, at recompute.Position) (err err
 		return err
 	}
 	if p.o.All { // its dry run finds the other causes too
-		return cmp.Or(p.checkWholeHistory(at), recompute.Rebuild{Inputs: inputs, IsInPlace: true}.Check(ctx, p.c, p.o.Consent))
+		rebuild := recompute.Rebuild{Inputs: inputs, IsInPlace: true}
+		return cmp.Or(p.checkWholeHistory(at), rebuild.Check(ctx, p.c, p.o.Consent))
 	}
 	p.nameUnreadReplays(ctx, at)
 	for _, c := range p.reach.Expected() {

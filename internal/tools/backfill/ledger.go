@@ -100,15 +100,18 @@ func (l *ledger) readStart(ctx context.Context) (err error) {
 func (l *ledger) readOutputAtStart(ctx context.Context, i int) error {
 	job, topic := l.p.job, l.topics[i]
 	saved := job.Saved(job.Start, topic)
-	if saved == nil || saved.ID != l.p.c.Topics.HexID(topic) {
-		l.lacksStart[topic] = true
-		return nil
+	var ranges []changelog.Range
+	var err error
+	if saved != nil && saved.ID == l.p.c.Topics.HexID(topic) {
+		ranges, err = l.p.c.Ranges(ctx, cluster.Written, topic)
 	}
-	ranges, err := l.p.c.Ranges(ctx, cluster.Written, topic)
+	isCut := slices.ContainsFunc(ranges, func(r changelog.Range) bool { return r.From > 0 })
+	lacksStart := len(ranges) == 0 || isCut || job.Settings(topic).MayCompact()
+	l.lacksStart[topic] = lacksStart && !l.p.o.All
+	if lacksStart && l.p.o.All && err == nil {
+		err = l.readTableAtStart(i, l.p.outputs[i-len(l.p.scope.stores)])
+	}
 	for _, r := range ranges {
-		if r.From > 0 || job.Settings(topic).MayCompact() {
-			l.lacksStart[topic] = true
-		}
 		if r.Partition < saved.Count() && err == nil {
 			r.End = min(r.End, saved.Partitions[r.Partition].End)
 			err = l.read(ctx, l.want, i, r)

@@ -77,7 +77,8 @@ type Plan struct {
 	outputs []*output
 	replays dlq.UnreadReplays
 	// since is the event time from which on the recomputation has all records; -1 if none is missing.
-	since int64
+	since       int64
+	isRehearsal bool
 }
 
 // StoreReport counts the rows of a replaced store.
@@ -112,6 +113,8 @@ type TopicReport struct {
 	IsCorrected bool `json:"-"`
 	// Unsent counts what the topic lacks, if it is not corrected or this is a dry run.
 	Unsent int64 `json:"unsent,omitzero"`
+	// Unknown counts the keys that differ, and whose right values are not known: see allstart.go.
+	Unknown int64 `json:"unknown,omitzero"`
 	// Unmatched counts the records that stay in the topic, although the recomputation lacks them.
 	Unmatched int64 `json:"unmatched"`
 	// Withheld counts the past results that would bring an erased key back.
@@ -132,6 +135,9 @@ type output struct {
 	*TopicReport
 	reconcile.Shape
 	sinks []*graph.Node
+	// isAskedAsTable is set if Options.Tables has it. It may then get tombstones for any key.
+	isAskedAsTable bool
+	atStart        knowledge
 }
 
 // Prepare plans a backfill, and only reads. Refusals wrap savepoint.ErrRefused. ctx must last until
@@ -312,11 +318,11 @@ func (p *Plan) findOutputs(ctx context.Context) error {
 			out.Gets = "nothing: records choose their topics"
 		case slices.ContainsFunc(out.sinks, isElsewhere):
 			out.Gets = "nothing: other operators write it too"
+		case slices.Contains(p.o.Tables, to.Name):
+			out.Shape, out.IsCorrected, out.isAskedAsTable = out.AsTable(), true, true
+			out.Gets = "the last value of each key if it differs, and a tombstone if the key is no longer sent"
 		case !out.HasEvents:
 			out.Gets, out.IsCorrected = "the values that change", true
-		case slices.Contains(p.o.Tables, to.Name):
-			out.Shape, out.IsCorrected = out.AsTable(), true
-			out.Gets = "the last value of each key if it differs, and a tombstone if the key is no longer sent"
 		case p.job.WhyOtherTimes(to.Name) != "":
 			out.Gets = "nothing: its events cannot be matched, because " + p.job.WhyOtherTimes(to.Name)
 		case slices.Contains(p.o.SendPast, to.Name):

@@ -171,7 +171,7 @@ func (x *execution) knowsAllKeys(out *output) bool {
 	return !slices.ContainsFunc(x.scope.records.Upstream(nil, out.sinks...), func(n *graph.Node) bool {
 		// The topic may be the only copy of windows that are older than the input.
 		keepsOldWindows := lacksPast && sendsUpdates(n) && x.scope.StoreOf(n).Layout.Form.Tail() > 0
-		return keepsOldWindows || n.DropsDeletes
+		return keepsOldWindows || n.DropsDeletes && !out.isAskedAsTable
 	})
 }
 

@@ -70,7 +70,7 @@ func Create(ctx context.Context, c *admin.Client, dir string, o CreateOptions) (
 	return x.Savepoint, nil
 }
 
-// newCopier surveys the application, and claims the directory unless check refuses. check may be nil.
+// newCopier surveys the application, and claims the directory. check, if it is set, comes between.
 func newCopier(ctx context.Context, c *admin.Client, dir string, o CreateOptions, check func(*Manifest) error) (
 	x *copier, release func(keep bool), err error) {
 	began := time.Now()

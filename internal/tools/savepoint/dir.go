@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/kolkstreams/kolk/store/badgerstore"
 )
@@ -133,4 +134,21 @@ func (x *copier) seal(context.Context) error {
 	defer syncDir(filepath.Join(x.Dir, ".."))
 	defer syncDir(x.Dir)
 	return os.Rename(last, filepath.Join(x.Dir, sumFile))
+}
+
+// RemoveUnfinished removes what killed commands have left in the directories whose paths begin with
+// a prefix. Finished savepoints stay, and so do those that are being written.
+func RemoveUnfinished(prefix string) {
+	parent, name := filepath.Split(prefix)
+	entries, _ := os.ReadDir(cmp.Or(parent, ".")) // it only frees space
+	for _, e := range entries {
+		dir := filepath.Join(parent, e.Name())
+		if _, err := os.Stat(filepath.Join(dir, unfinishedDir)); err != nil || !strings.HasPrefix(e.Name(), name) {
+			continue
+		}
+		if release, err := claimDir(dir); err == nil {
+			release(false)
+			os.Remove(dir)
+		}
+	}
 }

@@ -150,7 +150,7 @@ func (m *Manifest) HasMoved(offsets cluster.GroupOffsets) bool {
 func digestOf(offsets cluster.GroupOffsets) string {
 	sum := sha256.New()
 	for _, o := range offsets {
-		fmt.Fprintln(sum, o.Topic, o.Partition, o.Next)
+		fmt.Fprintln(sum, o.Topic, o.Partition, o.Next, o.Meta.Times, o.Meta.Clocks)
 		for _, p := range o.Meta.Parts {
 			fmt.Fprintln(sum, p.Name, p.Clocks)
 		}

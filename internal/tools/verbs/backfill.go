@@ -102,12 +102,19 @@ func (v *backfillVerb) backfill(ctx context.Context) error {
 		}
 		// Each run has its own savepoints, so that the same command can be repeated.
 		now := time.Now().UTC().Format("20060102T150405.000")
+		newDir := func(kind string) string {
+			prefix := filepath.Join(v.o.Save, c.Application+kind)
+			if v.execute {
+				savepoint.RemoveUnfinished(prefix)
+			}
+			return prefix + now
+		}
 		o.Save = ""
 		if !v.noSave {
-			o.Save = filepath.Join(v.o.Save, c.Application+"-before-backfill-"+now)
+			o.Save = newDir("-before-backfill-")
 		}
 		if o.All {
-			o.Recomputed = filepath.Join(v.o.Save, c.Application+"-recomputed-"+now)
+			o.Recomputed = newDir("-recomputed-")
 			o.Restore = v.Command("savepoint", "restore", o.Recomputed, "--replace", "--execute")
 		}
 		bar := v.Out.Progress("recomputing")

@@ -43,6 +43,9 @@ func (v *backfillVerb) showPlanOfAll(app string, p *backfill.Plan) {
 	if !v.execute {
 		v.Out.Say("These are the differences so far. Results that are under way count among them.")
 		v.showDifferences(p)
+		for _, why := range p.MayBeMissing {
+			v.Out.Say("Not checked yet: %s.", why)
+		}
 		v.suggestPastEvents(p)
 	}
 }
@@ -60,8 +63,10 @@ func (v *backfillVerb) suggestPastEvents(p *backfill.Plan) {
 	}
 	words := []string{"backfill", "--all"}
 	add := func(flag string, values ...string) {
-		if value := strings.Join(values, ","); value != "" {
-			words = append(words, flag, value)
+		for _, value := range values {
+			if value != "" {
+				words = append(words, flag, value)
+			}
 		}
 	}
 	add("--start", v.start)
@@ -92,6 +97,7 @@ func (v *backfillVerb) showDifferences(p *backfill.Plan) {
 	for _, t := range p.Topics {
 		switch {
 		case !t.IsCompared:
+			v.Out.Say("Output %s is neither compared nor corrected.", t.Name)
 		case !t.IsCorrected:
 			v.Out.Say("Results that %s lacks, or has with another value: %d.", t.Name, t.Unsent)
 		case v.execute:
@@ -100,8 +106,12 @@ func (v *backfillVerb) showDifferences(p *backfill.Plan) {
 			v.Out.Say("Records to send to %s: %d.", t.Name, t.Unsent)
 		}
 		v.showLeftovers(t)
-		if t.Unmatched > 0 && !v.execute && (!t.IsCorrected || t.GetsPastEvents) {
+		if t.Unmatched > 0 && !v.execute && !slices.Contains(v.o.Tables, t.Name) {
 			v.Out.Say("If each of its keys is an id, --table %s deletes them with tombstones.", t.Name)
+		}
+		if t.Unknown > 0 {
+			v.Out.Say("Keys of %s whose right values are not known: %d. Unless they are under way, --execute refuses "+
+				"without --table %[1]s, which deletes them.", t.Name, t.Unknown)
 		}
 	}
 	v.showLosses(p)
