@@ -242,7 +242,7 @@ growth: ## how the CPU time of an event grows with longer lists, more windows an
 contender: ## build kolk's program for the benchmark at OUT=path
 	@cd integration && go build -o '$(abspath $(OUT))' ./cmd/contender
 
-statebench: ## CPU time and memory of reconcile and of a savepoint, at 1 and 10 million keys; time, pause and memory of a backfill of 10 million records
+statebench: ## CPU time and memory of reconcile, a savepoint and backfill --all, at 1 and 10 million keys; time, pause and memory of a backfill of 10 million records
 	@.ci/tools java javac mvn
 	@cd integration && go test -vet=off -count 1 -timeout 2h -v -run Costs ./reconcile -keys 1000000,10000000 -backfill-keys 1000000 $(ARGS)
 

@@ -4,8 +4,12 @@ package reconcile
 
 import (
 	"context"
+	"encoding/json"
 	"flag"
 	"fmt"
+	"strconv"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -14,6 +18,7 @@ import (
 
 	"github.com/kolkstreams/kolk/integration/kafka"
 	"github.com/kolkstreams/kolk/integration/wait"
+	"github.com/kolkstreams/kolk/internal/tools/backfill"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -33,46 +38,107 @@ func billing(prefix string, price int64) (*topology.Topology, error) {
 	return b.Build()
 }
 
-// TestBackfillCosts repairs every row of a store that has ten records for each key, under traffic.
-func TestBackfillCosts(t *testing.T) {
-	p, keys := newProgram(t, "wrong price"), *backfillKeys
-	counts, sent := make([]int64, keys), 0
-	keyOf := func(n int) string { return fmt.Sprintf("key-%08x", uint32(n)*2654435761) }
-	next := func(int) *kgo.Record {
-		sent++
-		counts[sent%keys]++
-		return &kgo.Record{Topic: p.name + ".events", Key: []byte(keyOf(sent % keys)), Value: []byte("v")}
-	}
-	p.send(p.client, 10*keys, next)
+// misbilled is a program whose totals are all wrong. The right build runs, under traffic.
+type misbilled struct {
+	*program
+	app        *run
+	firstRun   time.Duration
+	counts     []int64 // of records, by key
+	sent       int
+	endTraffic func() (longestGap time.Duration)
+}
+
+func keyOf(n int) string { return fmt.Sprintf("key-%08x", uint32(n)*2654435761) }
+
+func newMisbilled(t *testing.T, keys, recordsPerKey int) *misbilled {
+	p := &misbilled{program: newProgram(t, "wrong price"), counts: make([]int64, keys)}
+	p.send(p.client, recordsPerKey*keys, p.next)
 	began := time.Now()
 	p.process(func() bool { return true }, p.name+".events")
-	firstRun := time.Since(began)
+	p.firstRun = time.Since(began)
 
 	p.kind = "right price"
-	app := p.start("run")
-	p.await(app, func() bool { return len(app.output()) > 0 })
-	ctx, stopTraffic := context.WithCancel(t.Context())
-	defer stopTraffic()
+	p.startReady()
+	ctx, stop := context.WithCancel(t.Context())
 	longestGap := make(chan time.Duration, 1)
-	go func() { longestGap <- p.traffic(ctx, next) }()
-	r := p.verb(0, "backfill", "totals", "--execute", "--save", t.TempDir())
-	stopTraffic()
-	pause := <-longestGap
-	wait.For{Limit: time.Minute}.RequireTrue(t, func() bool { return p.committed() == int64(sent) })
+	go func() { longestGap <- p.traffic(ctx, p.next) }()
+	p.endTraffic = func() time.Duration {
+		stop()
+		return <-longestGap
+	}
+	return p
+}
 
+func (p *misbilled) next(int) *kgo.Record {
+	p.sent++
+	n := p.sent % len(p.counts)
+	p.counts[n]++
+	return &kgo.Record{Topic: p.name + ".events", Key: []byte(keyOf(n)), Value: []byte("v")}
+}
+
+func (p *misbilled) startReady() {
+	p.app = p.start("run")
+	p.await(p.app, func() bool { return len(p.app.output()) > 0 })
+}
+
+// checkTotals must follow endTraffic.
+func (p *misbilled) checkTotals(repair *run) {
+	wait.For{Limit: 10 * time.Minute}.RequireTrue(p.T, func() bool { return p.committed() == int64(p.sent) })
 	totals := make(map[string]int64)
-	p.ok(kafka.ReadAll(t.Context(), p.cluster.Seeds(), p.name+".totals", func(r *kgo.Record) (err error) {
+	p.ok(kafka.ReadAll(p.Context(), p.cluster.Seeds(), p.name+".totals", func(r *kgo.Record) (err error) {
 		totals[string(r.Key)], err = serde.Int64().Decode(r.Value)
 		return err
 	}))
-	for n, count := range counts {
+	for n, count := range p.counts {
 		if got, want := totals[keyOf(n)], count*prices[p.kind]; got != want {
-			t.Fatalf("%s has the total %d, want %d\n%s", keyOf(n), got, want, r.output())
+			p.Fatalf("%s has the total %d, want %d\n%s", keyOf(n), got, want, repair.output())
 		}
 	}
+}
+
+// TestBackfillAllCosts repairs all state and an output, with two records for each key.
+func TestBackfillAllCosts(t *testing.T) {
+	for count := range strings.SplitSeq(*keyCounts, ",") {
+		t.Run(count, func(t *testing.T) {
+			keys, err := strconv.Atoi(count)
+			if err != nil {
+				t.Fatal(err)
+			}
+			p := newMisbilled(t, keys, 2)
+			r := p.verb(0, "backfill", "--all", "--execute", "--save", t.TempDir(), "--max-pause", "15m", "-o", "json")
+			var result struct{ Plan backfill.Plan }
+			p.ok(json.Unmarshal(r.output(), &result))
+			paused, began := time.Duration(result.Plan.PausedMs)*time.Millisecond, time.Now()
+			p.ok(p.app.Signal(syscall.SIGTERM))
+			p.ends(p.app, 0)
+			restore := p.verb(0, "savepoint", "restore", result.Plan.Recomputed, "--replace", "--execute")
+			restored, started := p.committed(), time.Now()
+			p.startReady()
+			p.await(p.app, func() bool { return p.committed() > restored })
+			start, downtime := time.Since(started), paused+time.Since(began)
+			p.endTraffic()
+			p.checkTotals(r)
+
+			t.Logf("--all takes %.1f s, %.2f CPU seconds per million records, and %d of %d MiB; its restore %d MiB",
+				r.took.Seconds(), r.cpu.Seconds()*1e6/float64(result.Plan.Offsets), r.memory, *memory, restore.memory)
+			t.Logf("the downtime is %.1f s: a pause of %.1f s, a restore of %.1f s, a start of %.1f s; a first run took %.1f s",
+				downtime.Seconds(), paused.Seconds(), restore.took.Seconds(), start.Seconds(), p.firstRun.Seconds())
+			if max(r.memory, restore.memory) > *memory {
+				t.Error("a verb exceeds Memory")
+			}
+		})
+	}
+}
+
+// TestBackfillCosts repairs every row of a store that has ten records for each key, under traffic.
+func TestBackfillCosts(t *testing.T) {
+	p := newMisbilled(t, *backfillKeys, 10)
+	r := p.verb(0, "backfill", "totals", "--execute", "--save", t.TempDir())
+	pause := p.endTraffic()
+	p.checkTotals(r)
 	t.Logf("%s%s", &r.stderr, r.output())
 	t.Logf("a backfill takes %.1f s, %.2f times a first run; the longest gap between commits is %.1f s; %d of %d MiB",
-		r.took.Seconds(), r.took.Seconds()/firstRun.Seconds(), pause.Seconds(), r.memory, *memory)
+		r.took.Seconds(), r.took.Seconds()/p.firstRun.Seconds(), pause.Seconds(), r.memory, *memory)
 }
 
 // traffic sends 1,000 records a second until ctx ends. It returns the longest time in which the

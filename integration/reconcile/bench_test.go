@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	keyCounts = flag.String("keys", "2000", "the numbers of keys of TestCosts, with commas")
+	keyCounts = flag.String("keys", "2000", "the numbers of keys of TestCosts and TestBackfillAllCosts, with commas")
 	memory    = flag.Int64("mib", 256, "Config.Memory, in MiB")
 )
 
