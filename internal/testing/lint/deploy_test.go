@@ -75,10 +75,11 @@ func TestPodsAreRestrictedAndCanWriteTheirVolumes(t *testing.T) {
 	if user == nil {
 		t.Fatal("the Dockerfile lacks a numeric user other than root")
 	}
-	for _, name := range []string{"deployment.yml", "statefulset.yml", "savepoint.yml"} {
+	for _, name := range []string{"deployment.yml", "statefulset.yml", "savepoint.yml", "repair.yml"} {
 		text := read(t, "deploy/kubernetes/"+name)
 		containers := strings.Count(text, " image: ")
-		claims := strings.Count(text, " accessModes: ") // a new volume belongs to root; all may write to an emptyDir
+		// A new volume belongs to root; all may write to an emptyDir.
+		claims := min(strings.Count(text, " accessModes: ")+strings.Count(text, "claimName: "), 1)
 		for line, want := range map[string]int{
 			"runAsNonRoot: true":                     1,
 			"runAsUser: " + user[1]:                  1,
@@ -113,6 +114,15 @@ func TestNightlySavepointFitsTheInstances(t *testing.T) {
 	} {
 		if got := strings.Count(job, line); got != want {
 			t.Errorf("savepoint.yml has %#q %d times, want %d", line, got, want)
+		}
+	}
+}
+
+func TestRepairFitsTheNightlySavepoint(t *testing.T) {
+	repair, nightly := read(t, "deploy/kubernetes/repair.yml"), read(t, nightlyJob)
+	for _, pattern := range []string{`image: example\S+`, `\{name: KOLK_BROKERS, .*`, `claimName: .*`, `mountPath: .*`} {
+		if line := regexp.MustCompile(pattern).FindString(nightly); line == "" || !strings.Contains(repair, line) {
+			t.Errorf("repair.yml and savepoint.yml must have the same line %#q", pattern)
 		}
 	}
 }

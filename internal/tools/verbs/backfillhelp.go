@@ -1,9 +1,17 @@
 package verbs
 
 const aboutBackfill = "" +
-	`Recomputes stores while the application runs. Then it pauses the application, saves the old state,
-and replaces the stores and all stores downstream in one transaction. It also works while no
-instance runs. Deploy this build first. The guide is docs/backfill.md.
+	`Recomputes state while the application runs, pauses it, and saves the old state. It also works while
+no instance runs. Deploy this build first. The guide is docs/backfill.md.
+
+With the names of stores, it replaces them and all stores downstream in one transaction.
+
+With --all, it recomputes every task, corrects the outputs, and writes the new state to a savepoint.
+The application stays paused until you stop its instances and run the printed "savepoint restore
+--replace", or give up with "resume". The dry run recomputes too, and counts the differences. If
+the command is killed, all outputs are corrected or none is: run it again. It needs the whole
+history since --start, and the ACLs of that restore. It refuses LookUpAsync, wall-clock timers,
+global tables, topic patterns, and an output that the topology reads again.
 
 It needs exactly-once, cli.Service.NoSideEffects, and room in TMPDIR for the state, the changelogs
 and the outputs. A refusal exits with 3, and replaces nothing.
@@ -12,7 +20,8 @@ Outputs:
   A topic with the updates of a table gets the values that differ, and tombstones. A topic with
   events or final results gets past records only with --send-past, including those that retention
   has removed from it. A topic that unrelated sinks also write, or that ToEach chooses, gets
-  nothing. A processor upstream runs again, but its stores and other outputs are not corrected.
+  nothing. Without --all, a processor upstream runs again, but its stores and other outputs are not
+  corrected.
 
   Final results are matched by their key if it has the window, and other events by key and time. So
   an event whose time has changed is sent as a new one. Surplus events stay in the topic, and so do
@@ -54,7 +63,7 @@ Missing history:
   by comparing the number of failed lookups with the application's own. If your join often finds no
   row, that check is weak, so run "reconcile" first.
 
-What cannot be backfilled:
+What cannot be backfilled by name:
   - A store that is versioned, or belongs to Deduplicate, InOrder, a join of streams or a
     foreign-key join.
   - A store with a processor downstream, or with one upstream that has wall-clock timers.
@@ -62,8 +71,7 @@ What cannot be backfilled:
     or downstream.
   - A store with a TTL that gets the results of a processor through a repartition topic.
   - A store whose output the topology reads again.
-  Use "dualrun start --from earliest" instead. If retention has removed input, use "savepoint
-  restore --replace".
+  The refusal names --all, or another repair if that cannot help either.
 
 Erased keys:
   The command repeats each "state erase", also in rankings of the key's windows and in newer stores
