@@ -153,8 +153,7 @@ func (n *node) mayMissTombstones() bool {
 	return n.name == "Stream.ToTable" && n.parents[0].follows(stops)
 }
 
-// addTombstones follows some records with a tombstone of the same time. It leaves out those that
-// would tie with another record of their key, or that one would overtake. None ends its partition:
+// addTombstones follows some records with a tombstone of the same time. None ends its partition:
 // see endsWithTimedDelete.
 func (w *writer) addTombstones() {
 	w.eachPartition(func(n *node, p int) {
@@ -167,7 +166,8 @@ func (w *writer) addTombstones() {
 				rest = append(rest, r)
 			}
 		})
-		newest := int64(0)
+		// If another tombstone of its key waits too, an overtaken one is not passed on.
+		newest, hasOvertaken := int64(0), map[string]bool{}
 		for i, b := range w.Bursts {
 			w.Bursts[i].Records = nil
 			for _, r := range b.Records {
@@ -176,25 +176,73 @@ func (w *writer) addTombstones() {
 					continue
 				}
 				rest, newest = rest[1:], max(newest, r.Time)
-				key := []byte(oneOf(w.Rand, string(r.Key), w.keyIn(n, p)))
-				isRival := func(x Record) bool { return bytes.Equal(x.Key, key) && x.Time <= r.Time }
-				ties := func(x Record) bool { return isRival(x) && x.Time == r.Time && x.Topic != r.Topic }
-				hasRival := slices.ContainsFunc(rest, isRival) || slices.ContainsFunc(w.written, ties)
-				if len(rest) > 0 && r.Time == newest && !hasRival && w.IntN(2) == 0 {
-					w.Bursts[i].Records = append(w.Bursts[i].Records, Record{r.Topic, r.Partition, key, nil, r.Time})
+				key := oneOf(w.Rand, string(r.Key), w.keyIn(n, p))
+				tombstone := Record{r.Topic, r.Partition, []byte(key), nil, r.Time}
+				at, isTied := w.turnOf(tombstone, rest)
+				if len(rest) > 0 && r.Time == newest && !isTied && !hasOvertaken[key] && w.IntN(2) == 0 {
+					w.Bursts[i].Records = append(w.Bursts[i].Records, tombstone)
+					hasOvertaken[key] = at < r.Time
 				}
 			}
 		}
 	})
 }
 
-// toTable is the model of ToTable. A tombstone passes every filter.
+// turnOf returns the time at which a tombstone takes effect, if rest follows it in its partition.
+// isTied says that times alone do not tell which records of its key come before it.
+func (w *writer) turnOf(tombstone Record, rest []Record) (at int64, isTied bool) {
+	at = tombstone.Time
+	for _, r := range rest {
+		if bytes.Equal(r.Key, tombstone.Key) {
+			at, isTied = min(at, r.Time), isTied || r.Time == tombstone.Time
+		}
+	}
+	ties := 0
+	for _, r := range w.written {
+		if bytes.Equal(r.Key, tombstone.Key) && r.Time == at {
+			ties++
+			isTied = isTied || r.Topic != tombstone.Topic
+		}
+	}
+	return at, isTied || ties > 1
+}
+
+// withTombstonesInTurn moves each tombstone of a stream before the first record of its key that has
+// overtaken it in a sorted log, and gives it the time of that record.
+func withTombstonesInTurn(log []logged) []logged {
+	for i, x := range log {
+		if x.Value != nil || !x.source.uses(tombstones) {
+			continue
+		}
+		overtakes := func(y logged) bool { return y.source == x.source && bytes.Equal(y.Key, x.Key) && y.index > x.index }
+		if first := slices.IndexFunc(log[:i], overtakes); first >= 0 {
+			x.Time, x.place, x.burst = log[first].Time, log[first].place, log[first].burst
+			copy(log[first+1:], log[first:i])
+			log[first] = x
+		}
+	}
+	return log
+}
+
+// toTable is the model of ToTable. A tombstone passes every filter. It follows the records of its
+// key and time, unless it has been moved before one.
 func toTable(b *batch) {
 	records, isOrdered := b.arrived()
 	for _, source := range b.upstream() {
-		if source.uses(tombstones) {
-			records = byTime(slices.Concat(records, where(b.written(source), func(r rec) bool { return r.isDelete })))
+		if !source.uses(tombstones) {
+			continue
 		}
+		var before, after []rec
+		written := b.written(source)
+		for i, r := range written {
+			next := written[min(i+1, len(written)-1)]
+			if r.isDelete && isUpdate(next) && next.key == r.key && next.time == r.time {
+				before = append(before, r)
+			} else if r.isDelete {
+				after = append(after, r)
+			}
+		}
+		records = byTime(slices.Concat(before, records, after))
 	}
 	b.keepLast(records, isOrdered)
 }

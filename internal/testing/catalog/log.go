@@ -37,7 +37,7 @@ func (c *Case) merged(backlog int) (log []logged) {
 		return cmp.Or(cmp.Compare(a.place, b.place), cmp.Compare(ranks[a.source], ranks[b.source]),
 			cmp.Compare(a.Partition, b.Partition))
 	})
-	return withoutOvertakenRows(log)
+	return withTombstonesInTurn(withoutOvertakenRows(log))
 }
 
 // ranks orders the sources for records of the same place: those of rows that a join looks up come
