@@ -29,7 +29,9 @@ func (s Spec) preferred() map[string]string {
 		return map[string]string{segmentMS: "86400000"}
 	case strings.HasSuffix(s.Name, droppedSuffix):
 		// Retention deletes whole segments, so a record stays until the last one of its segment expires.
-		return map[string]string{segmentMS: "86400000"}
+		// Some hosted brokers refuse less than ten minutes.
+		retention := cmp.Or(number(s.Overrides[retentionMS]), week)
+		return map[string]string{segmentMS: strconv.FormatInt(min(max(retention/7, 600_000), week/7), 10)}
 	case strings.HasSuffix(s.Name, "-changelog") && (s.Kind == KeyValue || s.Kind == Windowed):
 		// Brokers compact only when enough is dirty, so an erased value could stay for good. They refuse
 		// a maximum below the minimum, which Protect raises without limit for a versioned store.

@@ -14,7 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
-const retentionMs = "retention.ms"
+const retentionMs, segmentMs = "retention.ms", "segment.ms"
 
 // keepsDroppedFor is the retention of a new graph.DroppedTopic, unless an input has a shorter one.
 const keepsDroppedFor = 7 * 24 * time.Hour
@@ -74,27 +74,32 @@ func (c *Cluster) fitDropped(ctx context.Context, specs []changelog.Spec) error 
 	}
 	specs[i].Partitions = found[0].Partitions
 	if own.RetentionMs.IsKnown && has > shortest {
-		c.shortenDropped(ctx, own.RetentionMs.Text, shortest)
+		c.shortenDropped(ctx, specs[i], own.RetentionMs.Text, shortest)
 	}
 	return nil
 }
 
 // shortenDropped lowers the retention of graph.DroppedTopic. A failure loses no record, so it stops
 // no start.
-func (c *Cluster) shortenDropped(ctx context.Context, has string, ms int64) {
-	name := graph.DroppedTopic(c.Application)
+func (c *Cluster) shortenDropped(ctx context.Context, s changelog.Spec, has string, ms int64) {
 	note := fmt.Sprintf("retention.ms is %s, but an input keeps its records for only %d", has, ms)
 	if c.IsReadOnly {
-		c.noteDifference(name, note+": the next start lowers it, for which it needs ALTER_CONFIGS")
+		c.noteDifference(s.Name, note+": the next start lowers it, for which it needs ALTER_CONFIGS")
 		return
 	}
-	lower := []kadm.AlterConfig{{Name: retentionMs, Value: new(strconv.FormatInt(ms, 10))}}
-	altered, err := c.Admin.AlterTopicConfigs(ctx, lower, name)
-	for _, a := range altered {
-		err = cmp.Or(err, a.Err)
+	set := func(key, value string) error {
+		altered, err := c.Admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: key, Value: &value}}, s.Name)
+		for _, a := range altered {
+			err = cmp.Or(err, a.Err)
+		}
+		return err
 	}
-	if err != nil {
-		c.noteDifference(name, fmt.Sprintf("%s: lower it, or grant ALTER_CONFIGS; kolk could not: %v", note, err))
+	if err := set(retentionMs, strconv.FormatInt(ms, 10)); err != nil {
+		c.noteDifference(s.Name, fmt.Sprintf("%s: lower it, or grant ALTER_CONFIGS; kolk could not: %v", note, err))
+		return
+	}
+	if config, err := s.Config(); err == nil {
+		_ = set(segmentMs, config[segmentMs]) // some hosted brokers refuse it, as they do for a new topic
 	}
 }
 

@@ -2,11 +2,9 @@ package instance
 
 import (
 	"context"
-	"fmt"
 	"math"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/cluster/replayed"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 )
@@ -28,9 +26,9 @@ func (in *Instance) readRoleAndReplays(steps *startup, committed cluster.GroupOf
 // readReplays reads the replays that the present pass over the input has yet to repeat. Once is
 // enough, because a pass repeats only those from before its beginning.
 func readReplays(ctx context.Context, c *cluster.Cluster, committed cluster.GroupOffsets) (*current.Replays, error) {
-	all := current.NewReplays(c.Topics.ID)
-	until, begins := neededReplays(c, committed)
-	if begins {
+	all, p := current.NewReplays(c.Topics.ID), passAt(c, committed)
+	until := p.owes
+	if p.begins {
 		until = math.MaxInt64
 	}
 	if until == 0 {
@@ -43,43 +41,49 @@ func readReplays(ctx context.Context, c *cluster.Cluster, committed cluster.Grou
 		}
 		r.AddTo(all)
 	})
-	if !cluster.IsDenied(err) {
+	switch {
+	case !cluster.IsDenied(err):
 		return all, err
+	case p.owes > 0:
+		return nil, replayed.Needed(err)
+	case p.isRebuild:
+		return all, replayed.IfAnnounced(ctx, c, c.Application, err)
 	}
-	if begins { // an application that has replayed nothing needs no right to this topic or to that one
-		isNeeded, controlErr := control.NeedsReplays(ctx, c)
-		if controlErr != nil && !cluster.IsDenied(controlErr) {
-			return nil, controlErr
-		}
-		if !isNeeded {
-			return all, nil
-		}
-	}
-	return nil, fmt.Errorf("%w; grant READ on that topic, or replayed records would be missing from the results", err)
+	return all, nil
 }
 
-// neededReplays returns the time of the last replay that a pass has yet to repeat, or 0. begins is
-// set if a task will begin a pass, and so needs all.
-func neededReplays(c *cluster.Cluster, committed cluster.GroupOffsets) (until int64, begins bool) {
-	var known int64
-	isBehind := false
-	behindRepartition := int64(math.MaxInt64) // the least event time
+// pass is what the offsets say of the present pass over the input.
+type pass struct {
+	owes   int64 // the time of the last replay that it may yet have to repeat, or 0
+	begins bool  // in some partition
+	// isRebuild is set if it begins everywhere, and not where an earlier release has stopped.
+	isRebuild bool
+}
+
+func passAt(c *cluster.Cluster, committed cluster.GroupOffsets) (out pass) {
+	var knows int64
+	var isBehind, hasBegun bool
+	repartitioned := int64(math.MaxInt64) // the event time that all tasks have read of these topics
 	for _, in := range c.Resolved().Inputs() {
 		topic := in.Full(c.Application)
-		for p := range c.Topics.Count(topic) {
-			at := committed.At(topic, p)
-			pass := at.Meta.Source.Readings.Present
-			switch {
+		for n := range c.Topics.Count(topic) {
+			at := committed.At(topic, n)
+			switch reading := at.Meta.Source.Readings.Present; {
 			case in.Repartition:
-				behindRepartition = min(behindRepartition, at.Meta.PartitionTime)
-			case !in.IsInternal():
-				known, begins = max(known, pass.Knows.Or(0)), begins || !pass.ID.IsSet
-				isBehind = isBehind || at.Next < pass.End.Or(-1)
+				repartitioned = min(repartitioned, at.Meta.PartitionTime)
+			case in.IsInternal():
+			case reading.ID.IsSet:
+				hasBegun, knows = true, max(knows, reading.Knows.Or(0))
+				isBehind = isBehind || at.Next < reading.End.Or(-1)
+			default:
+				out.begins = true
+				out.isRebuild = out.isRebuild || at.Next < 0 || at.Meta.RestoredAt() > 0
 			}
 		}
 	}
-	if isBehind || behindRepartition <= known { // originals may also wait in these topics, or be sent there
-		return known, begins
+	out.isRebuild = out.isRebuild && !hasBegun
+	if isBehind || repartitioned <= knows { // originals may also wait in repartition topics, or be sent there
+		out.owes = knows
 	}
-	return 0, begins
+	return out
 }

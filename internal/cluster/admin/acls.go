@@ -2,6 +2,7 @@ package admin
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
@@ -63,6 +64,10 @@ func ACLs(g *graph.Graph, app string, deadLetters []string, role Role) (all []AC
 	add("failures", true, []string{FailuresTopic(app)}, owner, owner)
 	if len(g.Subs) > 0 || len(names(deadLetters)) > 0 {
 		add(Replayed, true, []string{ReplayedTopic(app)}, []string{"READ"}, owner)
+	}
+	if graph.IsDual(app) && role != Runs { // `dualrun start` copies its entries, so instances do not read it
+		first, _, _ := strings.Cut(app, graph.DualName("", ""))
+		add("replays of the other version", true, []string{ReplayedTopic(first)}, nil, []string{"READ", configs})
 	}
 	group := map[Role][]string{Runs: {"READ"}, Reads: {"DESCRIBE"}, Writes: {"READ", "DELETE"}}
 	ids := map[Role][]string{Runs: {"WRITE"}, Reads: {"DESCRIBE"}, Writes: {"WRITE"}}

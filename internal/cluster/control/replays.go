@@ -6,10 +6,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 )
 
-const replaysKey = "replays/needed"
+const replaysKey = "replays"
 
-// NoteReplays says that a new pass over the input is wrong without the ledger of replays. An
-// instance that may not read a topic cannot even tell whether it exists.
+// NoteReplays notes that the application has replayed records.
 func NoteReplays(ctx context.Context, c *cluster.Cluster) error {
 	if _, err := Create(ctx, c); err != nil {
 		return err
@@ -17,8 +16,8 @@ func NoteReplays(ctx context.Context, c *cluster.Cluster) error {
 	return put(ctx, c, replaysKey, true)
 }
 
-// NeedsReplays reports whether NoteReplays was called.
-func NeedsReplays(ctx context.Context, c *cluster.Cluster) (bool, error) {
-	entries, err := Read(ctx, c, replaysKey)
+// HasReplays reports whether NoteReplays was called for an application.
+func HasReplays(ctx context.Context, c *cluster.Cluster, app string) (bool, error) {
+	entries, _, err := ReadOf(ctx, c, app, replaysKey)
 	return len(entries) > 0, err
 }

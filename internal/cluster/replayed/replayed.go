@@ -3,9 +3,11 @@
 package replayed
 
 import (
+	"cmp"
 	"context"
 	"encoding/json/v2"
 	"fmt"
+	"slices"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
@@ -27,7 +29,9 @@ type Entry struct {
 	// copy with it.
 	Of     string `json:"of,omitzero"`
 	Reason string `json:"reason,omitzero"` // of the letter
-	// CopyOffset is set if later passes are to take the copy, and not the original.
+	// IsInternal is set if the copy has gone to a repartition topic.
+	IsInternal bool `json:"internal,omitzero"`
+	// CopyOffset is nil if the copy is sure to be dropped, so that only the original can count.
 	CopyOffset *int64            `json:"copy,omitzero"`
 	Deferral   *current.Deferral `json:"deferral,omitzero"`
 }
@@ -48,19 +52,20 @@ func (e *Entry) Encode() []byte {
 // Copy returns Of.
 func (e *Entry) Copy() (_ current.Copy, ok bool) { return current.ParseCopy([]byte(e.Of)) }
 
-// IsRepeated reports whether later passes repeat the replay.
-func (e *Entry) IsRepeated() bool { return e.CopyOffset != nil || e.Deferral != nil }
+// IsRepeated reports whether the tasks of a later pass repeat the replay.
+func (e *Entry) IsRepeated() bool { return e.CopyOffset != nil && !e.IsInternal || e.Deferral != nil }
 
 // Replay is an entry that tasks can match with its original.
 type Replay struct {
 	Entry
+	Key      string // in the ledger
 	Original current.Copy
 }
 
 // AddTo makes the tasks that have a set repeat the replay.
 func (r *Replay) AddTo(all *current.Replays) {
 	all.NoteTime(r.Original.At)
-	if r.CopyOffset != nil {
+	if r.CopyOffset != nil && !r.IsInternal {
 		all.Replace(current.Replacement{Copy: r.Original, CopyOffset: *r.CopyOffset})
 	}
 	if r.Deferral != nil {
@@ -68,9 +73,9 @@ func (r *Replay) AddTo(all *current.Replays) {
 	}
 }
 
-// Read visits the replays of the cluster's application up to a current.Copy.At. It reads no further.
+// Read visits the replays of the cluster's application up to a current.Copy.At, and stops there.
 func Read(ctx context.Context, c *cluster.Cluster, until int64, visit func(*Replay)) error {
-	return readLedger(ctx, c, c.Application, func(_ string, r *Replay) error {
+	return readLedger(ctx, c, c.Application, func(r *Replay) error {
 		if r.Original.At > until && !r.IsInherited {
 			return cluster.ErrStop
 		}
@@ -79,14 +84,14 @@ func Read(ctx context.Context, c *cluster.Cluster, until int64, visit func(*Repl
 	})
 }
 
-func readLedger(ctx context.Context, c *cluster.Cluster, app string, visit func(key string, r *Replay) error) error {
+func readLedger(ctx context.Context, c *cluster.Cluster, app string, visit func(*Replay) error) error {
 	ledger := c.Ledger(app)
 	entries, err := ledger.Range(ctx, cluster.Stable)
 	if err == nil {
 		err = c.Read(ctx, entries, func(record changelog.Record) error {
 			e := Decode(record.Value)
 			if of, ok := e.Copy(); ok {
-				return visit(string(record.Key), &Replay{e, of})
+				return visit(&Replay{e, string(record.Key), of})
 			}
 			return nil
 		})
@@ -97,47 +102,77 @@ func readLedger(ctx context.Context, c *cluster.Cluster, app string, visit func(
 	return nil
 }
 
-// HandOver prepares a new pass of the cluster's application over the input of another one, or over
-// its own. It copies the replays of the other, so that instances need only their own ledger, and
-// notes that they do need it. It may be repeated.
-func HandOver(ctx context.Context, c *cluster.Cluster, from string) error {
-	values, isNeeded := make(map[string][]byte), false
-	err := readLedger(ctx, c, from, func(key string, r *Replay) error {
-		isNeeded = isNeeded || r.IsRepeated()
-		if r.IsRepeated() && from != c.Application {
-			r.IsInherited = true
-			values[key] = r.Encode()
-		}
-		return nil
-	})
-	if cluster.IsDenied(err) { // whoever has never replayed a record needs no such right
-		c.Log.Info("it is not known whether records were replayed; if so, grant READ on the topic, and repeat this",
-			"topic", c.Ledger(from).Name)
-		return nil
-	}
-	if err != nil || !isNeeded {
-		return err
-	}
-	if err := inherit(ctx, c, values); err != nil {
-		return fmt.Errorf("copy the replays of %s to topic %s: %w", from, c.Ledger(c.Application).Name, err)
-	}
+// Announce notes that an application replays records. Who may not read its ledger cannot even tell
+// whether that exists, and must not be refused for one that does not.
+func Announce(ctx context.Context, c *cluster.Cluster) error {
 	if err := control.NoteReplays(ctx, c); !cluster.IsDenied(err) { // that topic is optional
 		return err
 	}
 	return nil
 }
 
-// inherit writes the entries that the application's ledger lacks.
-func inherit(ctx context.Context, c *cluster.Cluster, values map[string][]byte) error {
-	if len(values) == 0 {
+// IfAnnounced takes the error of a ledger that may not be read. It returns it with the step to take
+// if the application has replayed records, and otherwise nil.
+func IfAnnounced(ctx context.Context, c *cluster.Cluster, app string, denial error) error {
+	hasReplays, err := control.HasReplays(ctx, c, app)
+	switch {
+	case hasReplays:
+		return Needed(denial)
+	case cluster.IsDenied(err):
 		return nil
 	}
+	return err
+}
+
+// Needed completes the "grant READ" with which the error of a ledger that may not be read ends.
+func Needed(denial error) error {
+	return fmt.Errorf("%w on that topic, or the results would lack replayed records", denial)
+}
+
+// ReadOf returns those replays of any application whose copies could count, the earliest first.
+func ReadOf(ctx context.Context, c *cluster.Cluster, app string) (all []*Replay, err error) {
+	err = readLedger(ctx, c, app, func(r *Replay) error {
+		if r.CopyOffset != nil {
+			all = append(all, r)
+		}
+		return nil
+	})
+	if cluster.IsDenied(err) {
+		return nil, IfAnnounced(ctx, c, app, err)
+	}
+	slices.SortFunc(all, func(a, b *Replay) int { return cmp.Compare(a.Original.At, b.Original.At) })
+	return all, err
+}
+
+// HandOver copies the replays of another application to the ledger of the cluster's, which takes
+// over its input. So instances need only their own ledger. It may be repeated.
+func HandOver(ctx context.Context, c *cluster.Cluster, from string) error {
+	if from == "" || from == c.Application {
+		return nil
+	}
+	all, err := ReadOf(ctx, c, from)
+	if err != nil || len(all) == 0 {
+		return err
+	}
+	values := make(map[string][]byte)
+	for _, r := range all {
+		r.IsInherited = true
+		values[r.Key] = r.Encode()
+	}
+	if err := write(ctx, c, values); err != nil {
+		return fmt.Errorf("copy the replays of %s to topic %s: %w", from, c.Ledger(c.Application).Name, err)
+	}
+	return Announce(ctx, c)
+}
+
+// write writes the entries that the application's ledger lacks.
+func write(ctx context.Context, c *cluster.Cluster, values map[string][]byte) error {
 	ledger := c.Ledger(c.Application)
 	if err := ledger.Create(ctx); err != nil {
 		return err
 	}
-	err := readLedger(ctx, c, c.Application, func(key string, _ *Replay) error {
-		delete(values, key)
+	err := readLedger(ctx, c, c.Application, func(r *Replay) error {
+		delete(values, r.Key)
 		return nil
 	})
 	if err == nil {

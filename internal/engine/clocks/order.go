@@ -66,8 +66,8 @@ func (pl *places) stamped(topic string, at, notBefore int64, headers []input.Hea
 		s = pl.stamper.OfClock(at, reached)
 	}
 	s.Writer = pl.env.Partition
-	if notBefore > 0 && s.Postpone(notBefore) {
-		s.Flags |= order.Unsorted // else it would hold up the later records of this task
+	if notBefore > 0 {
+		s.Defer(notBefore)
 	}
 	if *pl.hasSetBack > 0 {
 		s.Flags |= order.SetBack

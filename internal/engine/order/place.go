@@ -108,14 +108,21 @@ const (
 // IsWatermark reports whether clocks may go to the time of a place with these flags.
 func (f Flags) IsWatermark() bool { return f&(Inexact|OtherClock) == 0 }
 
-// Postpone moves a replayed record to the place of its replay, and reports whether that is later
-// than its own. No clock goes there, or the records behind it would be late.
-func (s *Stamp) Postpone(to int64) bool {
-	isEarlier := s.Time < to
-	if isEarlier {
+// Postpone moves a replayed record to the place of its replay, unless it has a later one. No clock
+// goes there, or the records behind it would be late.
+func (s *Stamp) Postpone(to int64) {
+	if s.Time < to {
 		s.Time, s.Flags = to, s.Flags|OtherClock
 	}
-	return isEarlier
+}
+
+// Defer is Postpone for a record that is written to a repartition topic. The later records of its
+// writer do not wait for it.
+func (s *Stamp) Defer(to int64) {
+	if s.Time < to {
+		s.Postpone(to)
+		s.Flags |= Unsorted
+	}
 }
 
 // Append appends the value of the Header. The time does not go by the timestamp of the record,

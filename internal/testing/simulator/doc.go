@@ -44,6 +44,7 @@
 //	rewrites.go              restores that convert rows, or load them from files
 //	sink.go, database.go     a SQL sink, and what it writes to
 //	letters.go               records that fail, and their replay
+//	replays.go               a replay, and then a restore, a reset or a dual run
 //	corrections.go           verbs that change a key, after the verdict
 //	stayserased.go           restores, resets, cut-overs and backfills after an erasure
 //	backlogs.go              the backlogs that those callers meet

@@ -50,7 +50,7 @@ func (s *run) age() {
 	if !s.check(s.judgeStopped()) {
 		return
 	}
-	scene := pick(a.r, a.repair, a.repair, a.repair, a.fill, a.replayLetter, a.eraseAndRestore)
+	scene := pick(a.r, a.repair, a.repair, a.repair, a.fill, a.replayLetter, a.replayAndRebuild, a.eraseAndRestore)
 	if len(a.stores) == 0 {
 		scene = pick(a.r, a.fill, a.restoreInPlace)
 	}
@@ -343,9 +343,7 @@ func (a *aging) fill() {
 // dlq replay. A row that both change has counted the record twice.
 func (a *aging) replayLetter() {
 	store := a.pickLineage()
-	// The record has the newest time of the case. In a stream that is far behind, it would also close
-	// the windows of other keys.
-	streams := slices.DeleteFunc(slices.Clone(store.Streams), a.Case.EndsEarly)
+	streams := a.streamsOf(store)
 	if len(streams) == 0 {
 		a.repair()
 		return
@@ -377,6 +375,12 @@ func (a *aging) replayLetter() {
 	})
 }
 
+// streamsOf returns the topics for failOneRecord. Its record has the newest time of the case. In a
+// stream that is far behind, it would also close the windows of other keys.
+func (a *aging) streamsOf(store catalog.Lineage) []string {
+	return slices.DeleteFunc(slices.Clone(store.Streams), a.Case.EndsEarly)
+}
+
 // failOneRecord writes a record with the key of the newest one in a topic, and awaits its letter.
 // It returns that record, or none if the topic is empty.
 func (a *aging) failOneRecord(topic string) ([]*kgo.Record, error) {
@@ -403,6 +407,9 @@ func (a *aging) failOneRecord(topic string) ([]*kgo.Record, error) {
 func (s *run) failForPoison(value int64) {
 	if value == poison && s.hasBug.Load() {
 		panic("the bug")
+	}
+	if value == poison {
+		s.poisonsTaken.Add(1)
 	}
 }
 
@@ -463,10 +470,11 @@ func (a *aging) save() string {
 	return dir
 }
 
-// replaceState restores a savepoint under the same name. The first run is mostly killed.
-func (a *aging) replaceState(dir string, isExcused func(change) bool) {
+// replaceState restores a savepoint under the same name, and reports whether it has. The first run
+// is mostly killed.
+func (a *aging) replaceState(dir string, isExcused func(change) bool) bool {
 	if dir == "" {
-		return
+		return false
 	}
 	app := a.shutDown()
 	former, err := a.admin.ListTopics(a.ctx)
@@ -481,4 +489,5 @@ func (a *aging) replaceState(dir string, isExcused func(change) bool) {
 	a.startAndWait()
 	a.followRescale(former) // the restore catches up with an input that has grown
 	a.forbid(c, a.newChanges(), isExcused)
+	return c.code == 0
 }

@@ -75,6 +75,7 @@ type run struct {
 	wasCutOver   atomic.Bool
 	wasReset     atomic.Bool
 	hasBug       atomic.Bool   // see poison
+	poisonsTaken atomic.Int64  // how often it has passed its source
 	oldUntil     atomic.Int64  // until when a notice of old offsets is right, in ms
 	attempts     atomic.Int64  // 0 before the callers: see declareAttempts
 	flaw         catalog.Flaw  // see flawOf

@@ -9,7 +9,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
-	"github.com/kolkstreams/kolk/processor"
 )
 
 // readingsOf returns the committed readings of the partition from which a letter's record is.
@@ -24,13 +23,9 @@ func (f *forecast) nameOriginal(l *Letter, r *route, g *ledger) {
 		Reading: readings.Of(l.offset), Place: r.place}
 	switch {
 	case in.isInternal:
-		if l.isFutile || r.place == 0 { // the original needs no other place to count
-			return
-		}
-		l.deferral = &current.Deferral{Topic: strings.TrimPrefix(l.topic, f.c.Application),
-			Key: current.Hash(l.record.Key), Time: l.record.Timestamp, Place: r.place}
-		if l.Reason != string(processor.NoRow) && l.Reason != string(processor.RowNewer) {
-			l.deferral.Value = current.Hash(l.record.Value)
+		l.isInternal = true
+		if !l.isFutile && r.place > 0 { // else the original needs no other place to count
+			l.deferral = f.deferralOf(l, r.place)
 		}
 	case !readings.AreKnown(): // the application itself might skip the copy
 		return
@@ -45,6 +40,15 @@ func (f *forecast) nameOriginal(l *Letter, r *route, g *ledger) {
 	l.copyOf = &of
 }
 
+func (f *forecast) deferralOf(l *Letter, place int64) *current.Deferral {
+	d := &current.Deferral{Topic: strings.TrimPrefix(l.topic, f.c.Application), Key: current.Hash(l.record.Key),
+		Time: l.record.Timestamp, Place: place}
+	if !isMiss(l) {
+		d.Value = current.Hash(l.record.Value)
+	}
+	return d
+}
+
 func (f *forecast) isTable(in input) bool {
 	isTable := func(n *graph.Node) bool { return n.NeedsWholeTopic }
 	return in.node != nil && slices.ContainsFunc(f.near.After[in.node], isTable)
@@ -52,7 +56,7 @@ func (f *forecast) isTable(in input) bool {
 
 // copyHeader returns the value of current.CopyHeader; nil if the copy gets none.
 func (l *Letter) copyHeader() []byte {
-	if l.copyOf == nil || l.deferral != nil {
+	if l.copyOf == nil || l.isInternal {
 		return nil
 	}
 	of := *l.copyOf
@@ -68,8 +72,8 @@ func (l *Letter) replayEntry(copyOffset int64) replayed.Entry {
 	if l.copyOf == nil {
 		return e
 	}
-	e.Of, e.Reason = string(l.copyOf.Bytes()), l.Reason
-	if l.deferral == nil && !l.isFutile { // else only the original has a chance to count
+	e.Of, e.Reason, e.IsInternal = string(l.copyOf.Bytes()), l.Reason, l.isInternal
+	if !l.isFutile { // else only the original has a chance to count
 		e.CopyOffset = &copyOffset
 	}
 	return e
@@ -100,8 +104,8 @@ func (f *forecast) placeIn(topic string, now int64) (at int64) {
 	return at
 }
 
-// isSkipped reports whether the application skips the copy that an entry of the ledger stands for,
-// or has taken it in place of the original. That entry then does not settle a new letter.
+// isSkipped reports whether the application skips the copy that an entry of the ledger stands for.
+// It has then read the record again, so that entry does not settle a new letter.
 func (f *forecast) isSkipped(l *Letter, m mark) bool {
 	of, ok := m.Copy()
 	return ok && f.readingsOf(l).Repeats(l.offset, of.Reading)

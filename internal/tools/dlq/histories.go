@@ -1,10 +1,12 @@
 package dlq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"hash/maphash"
 	"math"
+	"slices"
 	"sync"
 
 	"github.com/kolkstreams/kolk/changelog"
@@ -32,6 +34,11 @@ func (h history) at(time int64) (found version) {
 		}
 	}
 	return found
+}
+
+// sorted returns the versions in the order of their times, as a versioned table has them.
+func (h history) sorted() history {
+	return slices.SortedStableFunc(slices.Values(h), func(a, b version) int { return cmp.Compare(a.time, b.time) })
 }
 
 // firstAfter returns the first row after a time.

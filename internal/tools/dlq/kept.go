@@ -157,8 +157,6 @@ func whyDroppedAgain(l *Letter, maxAhead time.Duration) string {
 		}
 	case processor.Expired:
 		return "is too old again, unless the store now keeps a longer history"
-	case processor.RowNewer:
-		return "finds no row of its time again, unless you have produced a backdated one"
 	}
 	return ""
 }

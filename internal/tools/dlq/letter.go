@@ -91,9 +91,10 @@ type course struct {
 	scope   string // the only node that the letter is about; empty if it is about the whole record
 	reentry string // the value of current.ReentryHeader, if it gets one
 	// copyOf is nil if other passes cannot match the copy with its original.
-	copyOf      *current.Copy
-	deferral    *current.Deferral // nil unless the source is a repartition topic
-	isCompacted bool              // the source
+	copyOf   *current.Copy
+	deferral *current.Deferral // may be nil
+	// These describe the source.
+	isInternal, isCompacted bool
 }
 
 // position is where a letter lies. It has the topic's id, because a new topic reuses the offsets.
@@ -104,10 +105,15 @@ type position struct {
 
 func logOf(r changelog.Range) string { return fmt.Sprintf("%s.%x.%d", r.Topic, r.ID, r.Partition) }
 
+func (p position) partition() (topic, number string) {
+	rest, number, _ := strings.CutLast(p.log, ".")
+	topic, _, _ = strings.CutLast(rest, ".")
+	return topic, number
+}
+
 // id returns the Letter.ID at a position.
 func (p position) id() string {
-	rest, partition, _ := strings.CutLast(p.log, ".")
-	topic, _, _ := strings.CutLast(rest, ".")
+	topic, partition := p.partition()
 	return fmt.Sprintf("%s/%s@%d", topic, partition, p.offset)
 }
 

@@ -18,6 +18,8 @@ type lookup struct {
 	latest int64  // the event time of the table's latest input
 	// hasKey is set if the row has the key of the letter.
 	hasKey bool
+	// isAsOf is set if the record joins the row of its own time, whenever it is processed.
+	isAsOf bool
 	// canBackfill is set if a backfill can join the record with the row of its time.
 	canBackfill bool
 }
@@ -39,9 +41,10 @@ func (f *forecast) lookupsAt(source *graph.Node, nodes []*graph.Node) (all []loo
 			if len(writers) > 0 {
 				form = f.far.StoreOf(writers[0]).Layout.Form
 			}
-			if n.LooksUpRows && form != state.ByVersion {
+			if n.LooksUpRows {
 				all = append(all, lookup{table: table, node: n.Name, latest: f.latestInput(writers),
-					hasKey:      form == state.ByKey && !slices.Contains(rekeyed, n),
+					hasKey:      (form == state.ByKey || form == state.ByVersion) && !slices.Contains(rekeyed, n),
+					isAsOf:      form == state.ByVersion,
 					canBackfill: slices.ContainsFunc(f.far.Downstream(nil, n), f.canBackfill)})
 			}
 		}
@@ -70,11 +73,16 @@ const (
 	changed                      // another one, as far as is known
 )
 
+// isMiss reports whether a letter's record has found no row.
+func isMiss(l *Letter) bool {
+	return l.Reason == string(processor.NoRow) || l.Reason == string(processor.RowNewer)
+}
+
 // warnOfRows compares the rows that a replay would join with those of the record's time.
 func (s *scanner) warnOfRows(l *Letter, r *route) (worst rowState) {
 	for _, x := range r.lookups {
-		hadNoRow := l.Reason == string(processor.NoRow) && l.Node == x.node
-		if !hadNoRow && x.latest <= l.record.Timestamp {
+		hadNoRow := isMiss(l) && l.Node == x.node
+		if !hadNoRow && (x.isAsOf || x.latest <= l.record.Timestamp) {
 			continue
 		}
 		found, what := s.compareRows(l, x, hadNoRow)
@@ -90,6 +98,9 @@ func (s *scanner) warnOfRows(l *Letter, r *route) (worst rowState) {
 }
 
 func (s *scanner) compareRows(l *Letter, x lookup, hadNoRow bool) (_ rowState, warning string) {
+	if x.isAsOf {
+		return s.findRowAsOf(l, x)
+	}
 	if !x.hasKey {
 		return changed, fmt.Sprintf("may join a later row of %q, whose key is not known", x.table)
 	}
@@ -108,6 +119,24 @@ func (s *scanner) compareRows(l *Letter, x lookup, hadNoRow bool) (_ rowState, w
 		return stillMissing, fmt.Sprintf("still finds no row in %q", x.table)
 	case then.exists != now.exists || then.hash != now.hash:
 		return changed, fmt.Sprintf("joins a row of %q that has changed since", x.table)
+	}
+	return asThen, ""
+}
+
+// findRowAsOf looks for the row that a record has missed at JoinAsOf. A later one does not help.
+func (s *scanner) findRowAsOf(l *Letter, x lookup) (_ rowState, warning string) {
+	warning = fmt.Sprintf("finds no row of its time in %q again, unless you produce a backdated one", x.table)
+	if !x.hasKey {
+		return stillMissing, warning
+	}
+	versions, err := s.rows.of(x.table, l)
+	switch {
+	case errors.Is(err, errTooLong):
+		return unchecked, ""
+	case err != nil:
+		return stillMissing, fmt.Sprintf("%s; the rows cannot be checked (%v)", warning, err)
+	case !versions.sorted().at(l.record.Timestamp).exists:
+		return stillMissing, warning
 	}
 	return asThen, ""
 }

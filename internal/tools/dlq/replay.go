@@ -67,6 +67,11 @@ func (x *Listing) settle(ctx context.Context, dismisses bool) (sent int, err err
 	if err != nil {
 		return 0, err
 	}
+	if !dismisses {
+		if err := replayed.Announce(ctx, c.Cluster); err != nil {
+			return 0, err
+		}
+	}
 	var letters []*Letter
 	var copies []*kgo.Record
 	size := 0

@@ -1,6 +1,7 @@
 package recompute
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -12,8 +13,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/readers"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
 // A recomputation is a pass that begins after all replays so far, so its tasks repeat them as those
@@ -21,8 +22,9 @@ import (
 
 // replays is what a Job has read of the ledger.
 type replays struct {
-	repeated []*replayed.Replay
-	isDenied bool // a recomputation needs no right to read it
+	all      []*replayed.Replay            // those whose copies could count
+	saved    map[string]*savepoint.Replays // by repartition topic: those across Options.Start
+	isDenied bool                          // a recomputation needs no right to read it
 }
 
 // readReplays sets Env.Replays.
@@ -30,15 +32,26 @@ func (j *Job) readReplays() error {
 	all := current.NewReplays(j.c.Topics.ID)
 	err := j.readLedger(func(r *replayed.Replay) {
 		r.AddTo(all)
-		if r.IsRepeated() {
-			j.replays.repeated = append(j.replays.repeated, r)
+		if r.CopyOffset != nil {
+			j.replays.all = append(j.replays.all, r)
 		}
 	})
 	j.Env.Replays, j.replays.isDenied = all, cluster.IsDenied(err)
-	if j.replays.isDenied {
-		return nil
+	if err != nil && !j.replays.isDenied {
+		return err
 	}
-	return err
+	slices.SortFunc(j.replays.all, func(a, b *replayed.Replay) int { return cmp.Compare(a.Original.At, b.Original.At) })
+	j.replays.saved = make(map[string]*savepoint.Replays)
+	for topic, in := range j.Inputs {
+		if !in.Repartition || j.Start == nil {
+			continue
+		}
+		j.replays.saved[topic], err = j.Start.FindReplays(j.ctx, j.c.Cluster, j.replays.all, j.Saved(j.Start, topic), in)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (j *Job) readLedger(visit func(*replayed.Replay)) error {
@@ -90,16 +103,16 @@ func (j *Job) LackedCopies() (topics []string) {
 		}
 		topic := j.c.Application + r.Deferral.Topic
 		isLacked := r.Original.At > j.Env.Replays.Newest() || !j.Graph.IsOrdered
-		if j.Start != nil {
+		if saved := j.replays.saved[topic]; saved != nil {
 			start := j.Start.Created.UnixMilli()
-			isLacked = r.Original.At > start && (isLacked || r.Deferral.Time <= start)
+			isLacked = r.Original.At > start && (isLacked || r.Deferral.Time <= start && !saved.Repeated[r.Key])
 		}
 		if isLacked && j.Inputs[topic] != nil && !slices.Contains(topics, topic) {
 			topics = append(topics, topic)
 		}
 	}
 	if err := j.readLedger(note); err != nil { // what was read at first still holds
-		for _, r := range j.replays.repeated {
+		for _, r := range j.replays.all {
 			note(r)
 		}
 	}
@@ -114,13 +127,13 @@ func (j *Job) forgetReplayedLosses(at Position) {
 		partition int32
 	}
 	counts := make(map[loss]map[string]int64)
-	for _, r := range j.replays.repeated {
+	for _, r := range j.replays.all {
 		of, in := r.Original, j.Inputs[r.Original.Topic]
-		if in == nil || !j.Env.Replays.IsOfPresentTopic(of) {
+		if in == nil || !r.IsRepeated() || !j.Env.Replays.IsOfPresentTopic(of) {
 			continue
 		}
-		pass := at[local.Partition{Topic: of.Topic, Number: of.Partition}].Meta.Source.Readings.Present
-		if !in.Repartition && pass.ID != meta.Some(of.Reading) { // the totals have begun again since
+		readings := at[local.Partition{Topic: of.Topic, Number: of.Partition}].Meta.Source.Readings
+		if !in.Repartition && readings.Of(of.Offset) != of.Reading { // the totals have begun again since
 			continue
 		}
 		if in.SortedBy != nil {

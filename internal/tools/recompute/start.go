@@ -139,6 +139,7 @@ func (j *Job) addStart(c *local.Config, inputs Position) {
 		return j.Start.Read(j.ctx, j.Saved(j.Start, p.Topic), p.Number, visit)
 	}
 	c.Unread = func(in *graph.Input, visit func(int32, *engine.Record) error) error {
-		return j.Start.Unread(j.Saved(j.Start, in.Full(j.Env.App)), in)(j.ctx, visit)
+		topic := in.Full(j.Env.App)
+		return j.replays.saved[topic].Unread(j.Start.Unread(j.Saved(j.Start, topic), in))(j.ctx, visit)
 	}
 }

@@ -31,7 +31,6 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/cluster/replayed"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
@@ -421,8 +420,7 @@ func (p *Plan) retireLetters(ctx context.Context) error {
 }
 
 func (p *Plan) deleteAll(ctx context.Context, m *solo.Member) error {
-	handOver := func(ctx context.Context) error { return replayed.HandOver(ctx, p.c.Cluster, p.c.Application) }
-	for _, step := range []func(context.Context) error{m.Confirm, p.retireLetters, m.Confirm, p.clearJournal, handOver} {
+	for _, step := range []func(context.Context) error{m.Confirm, p.retireLetters, m.Confirm, p.clearJournal} {
 		if err := step(ctx); err != nil {
 			return err
 		}

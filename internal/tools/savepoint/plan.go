@@ -71,6 +71,8 @@ type Plan struct {
 	// IsRepair is set if the restore finishes `backfill --all`, and so does not count as a restore.
 	IsRepair bool `json:"repair,omitzero"`
 
+	// Resent has the IDs of the letters whose replays the restore repeats itself.
+	Resent    []string      `json:"-"`
 	Savepoint *Savepoint    `json:"-"`
 	Client    *admin.Client `json:"-"`
 	// RewritesRows is that of meta.Restore. RestoreOptions.Migrate sets it.
@@ -117,7 +119,7 @@ func Prepare(ctx context.Context, c *admin.Client, s *Savepoint, o RestoreOption
 		p.Deleted, p.MustStop, p.IsRepair = o.Old.Topics(), o.Old.Members(), s.IsRepairOf(c)
 	}
 	for _, step := range []func(context.Context) error{s.Verify, p.leaveDualRun, p.findTopics, p.findUnopened,
-		p.checkTarget, p.findTables, p.findOffsets, p.checkSchemas, p.migrate, p.checkRepair, p.repeatJournal,
+		p.checkTarget, p.findTables, p.findOffsets, p.checkSchemas, p.migrate, p.checkRepair, p.addReplays, p.repeatJournal,
 		p.noteRepeatedFinals, p.compare, p.count} {
 		if err := step(ctx); err != nil {
 			return nil, fmt.Errorf("restore %s: %w", p.Application, err)

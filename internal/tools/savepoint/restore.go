@@ -65,6 +65,9 @@ func (p *Plan) Execute(ctx context.Context) (err error) {
 	if err := p.checkTarget(ctx); err != nil || p.IsDone { // another restore may have come first
 		return err
 	}
+	if err := replayed.HandOver(ctx, p.Client.Cluster, p.Savepoint.Application); err != nil {
+		return err
+	}
 	if p.o.Before != nil {
 		if err := p.o.Before(ctx); err != nil {
 			return err
@@ -77,7 +80,7 @@ func (p *Plan) Execute(ctx context.Context) (err error) {
 	}()
 	steps := []func(context.Context) error{
 		x.deleteOld, x.lock, x.deleteTopics, x.createTopics, x.lock, x.deleteUndecided, x.fill, x.copyJournal,
-		x.handOverReplays, x.finish, x.unlock,
+		x.finish, x.unlock,
 	}
 	remedy := "the restore has been run again, or `reset`"
 	if p.o.Old != nil { // checkTarget refuses a plain restore then
@@ -335,11 +338,6 @@ func (x *restore) target(in *Position, partition int32) meta.Restore {
 		Next: next, End: x.ranges[in.Topic][partition].End, KeepsOffsets: keepsOffsets, IsNew: isNew,
 		ForgetsPlaces: in.Input.IsInternal() || goesBack || in.Partitions%max(in.Was, 1) != 0,
 		Stamp:         x.stamp, Now: time.Now().UnixMilli(), IsRepair: x.IsRepair, RewritesRows: x.RewritesRows}
-}
-
-// handOverReplays lets the restored application repeat the replays of the saved one.
-func (x *restore) handOverReplays(ctx context.Context) error {
-	return replayed.HandOver(ctx, x.to, cmp.Or(x.Savepoint.Application, x.Application))
 }
 
 // unlock commits the true offsets.

@@ -3,8 +3,16 @@
 package verbs_test
 
 import (
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/store"
@@ -30,7 +38,8 @@ func (s *earlyOrders) declare() *topology.Builder {
 		orders = orders.SelectKey(func(_, product string) string { return product }).Repartition("by-product")
 	}
 	currency := s.currency
-	orders.JoinTable(b.Table("prices", prices, store.FiniteKeys(9)), func(_, price string) string { return currency + price }).
+	bill := func(_, price string) string { return currency + price }
+	orders.JoinTable(b.Table("prices", prices, store.FiniteKeys(9)), bill).
 		GroupByKey().Reduce("bills", store.FiniteKeys(9), func(x, y string) string { return x + "+" + y }).
 		To(tallyTopic("out"))
 	return b
@@ -148,5 +157,107 @@ func TestRecomputationsCountAReplayedDeadLetterOnce(t *testing.T) {
 			s.ok(append([]string{"backfill", "totals", "--execute", "--no-save"}, start...)...)
 			s.totals("70")
 		}
+	})
+}
+
+func TestOrderThatHadNoRowBeforeTheSavepointIsBilledOnce(t *testing.T) {
+	withEarlyOrders(t, func(s *earlyOrders) {
+		s.whileRunning(func() { sendSlowly(s.w, "in", "tea=tea") })
+		failed := s.savepoint()
+		s.whileRunning(func() {
+			s.ok("dlq", "replay", "--reason", "no_row", "--state", "dropped", "--execute").says("sent: 1.") // too early
+			s.w.Wait(15 * time.Second)
+			sendSlowly(s.w, "prices", "tea=200")
+			s.replay("1")
+			outHas(s.w, "200")
+			s.ok("reconcile", "--start", failed).says("equal")
+		})
+		for range 2 {
+			s.ok("savepoint", "restore", failed, "--replace", "--execute").lacks("lacks the records")
+			s.bills("shop", "out", "200")
+		}
+	})
+}
+
+func TestOrderThatWaitedAtTheSavepointIsBilledOnce(t *testing.T) {
+	withEarlyOrders(t, func(s *earlyOrders) {
+		s.whileRunning(func() {
+			s.w.Wait(5 * time.Second)
+			s.w.Send("in", "tea=tea")
+			s.w.Wait(500 * time.Millisecond)
+		})
+		if s.isTimed && len(s.w.Read(keptTopic)) > 0 {
+			s.t.Fatal("the order is kept already, want it to wait")
+		}
+		waiting := s.savepoint()
+		s.whileRunning(func() {
+			s.w.Wait(15 * time.Second)
+			sendSlowly(s.w, "prices", "tea=200")
+			s.replay("1")
+		})
+		s.ok("savepoint", "restore", waiting, "--replace", "--execute")
+		s.bills("shop", "out", "200")
+	})
+}
+
+func denyLedger(w *apptest.World) *kfake.FaultHandle {
+	return w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata, kmsg.ListOffsets, kmsg.Fetch},
+		Topic: "shop-replayed-topic", Err: kerr.TopicAuthorizationFailed, Count: -1})
+}
+
+func TestOnlyARebuildAfterAReplayNeedsTheLedger(t *testing.T) {
+	withRefunds(t, func(s *refunds) {
+		s.ok("reset", "--execute")
+		denial := denyLedger(s.w)
+		s.totals("100") // nothing was replayed
+		denial.Remove()
+		before := s.savepoint()
+		s.fail()
+		s.replay()
+
+		denial = denyLedger(s.w)
+		s.totals("70")
+		s.rollBack()
+		s.totals("70") // an upgrade
+		const step = "grant READ on that topic"
+		binaryOf(s.w, "store", s.declare).exits(3, "savepoint", "restore", before).says("shop-replayed-topic", step)
+		denial.Remove()
+
+		s.ok("reset", "--execute")
+		denial = denyLedger(s.w)
+		err := s.w.Start(s.declare(), s.w.Config("shop")).Failed()
+		if err == nil || !strings.Contains(err.Error(), "shop-replayed-topic") || !strings.Contains(err.Error(), step) {
+			t.Fatalf("the start after the reset ends with %v, want the ACL to grant", err)
+		}
+		denial.Remove()
+		s.totals("70")
+
+		s.w.Wait(time.Minute)
+		s.w.SendAtOnce(&kgo.Record{Topic: "in", Key: []byte("ann"), Value: []byte("1")})
+		s.totals("71")
+		defer denyLedger(s.w).Remove()
+		s.totals("71") // the pass is past its replays, so no start reads them
+	})
+}
+
+func TestRepairOfAllStoresKeepsAReplayedOrder(t *testing.T) {
+	withEarlyOrders(t, func(s *earlyOrders) {
+		s.whileRunning(func() {
+			s.orderEarly()
+			s.replay("1")
+		})
+		s.currency = "$"
+		s.binary = binaryOf(s.w, "shop", s.declare)
+		dir := s.t.TempDir()
+		s.ok("backfill", "--all", "--save", dir, "--execute")
+		saved, err := filepath.Glob(filepath.Join(dir, "*"))
+		s.w.OK(err)
+		saved = slices.DeleteFunc(saved, func(name string) bool { return strings.Contains(name, "-before-") })
+		s.ok("savepoint", "restore", saved[0], "--replace", "--execute").lacks("lacks the records")
+		s.whileRunning(func() {
+			sendSlowly(s.w, "in", "tea=tea")
+			outHas(s.w, "200 $200 $200+$200")
+			s.ok("reconcile").says("equal")
+		})
 	})
 }

@@ -244,6 +244,17 @@ func TestKeptRecordThatIsOlderThanItsRowIsHeld(t *testing.T) {
 			b.lists("1 row_newer dropped")
 			b.ok("dlq", "list").says("backdated")
 			b.ok("dlq", "replay", "--reason", "row_newer", "--execute").says("sent: 0.")
+
+			b.send("orders", "rice", "2")
+			b.send("prices", "rice", "50")
+			b.lists("1 row_newer dropped", "2 no_row dropped")
+			b.ok("dlq", "replay", "--reason", "no_row", "--execute").says("sent: 0.")
+
+			w.SendAtOnce(&kgo.Record{Topic: "prices", Key: []byte("rice"), Value: []byte("40"), Timestamp: early})
+			w.Wait(10 * time.Second)
+			b.lists("1 row_newer dropped", "2 no_row kept")
+			b.ok("dlq", "replay", "--reason", "no_row", "--execute").says("sent: 1.")
+			b.hasBilled("40")
 		})
 	})
 }
@@ -335,6 +346,12 @@ func TestKeptRecordsStayNoLongerThanTheInputs(t *testing.T) {
 		b.setRetention("parcels", hour)
 		b.ok("plan").says(keptTopic, "the next start lowers it")
 		starts(hour)
+		configs, err := b.w.Admin.DescribeTopicConfigs(b.t.Context(), keptTopic)
+		b.w.OK(err)
+		isShort := func(c kadm.Config) bool { return c.Key == "segment.ms" && c.MaybeValue() == "600000" }
+		if !slices.ContainsFunc(configs[0].Configs, isShort) {
+			t.Error("segment.ms is not ten minutes, so records would outlive the input by far")
+		}
 		for _, topic := range []string{"orders", "parcels", "customers", keptTopic} {
 			b.setRetention(topic, "-1")
 		}

@@ -157,9 +157,8 @@ func (e *Env) showReset(t *Target, c *admin.Client, p *reset.Plan) {
 		e.Out.Say("If there are dead letters, give --dead-letters TOPIC, so that they cannot be replayed afterwards.")
 	}
 	if slices.ContainsFunc(p.Keep, func(t admin.Topic) bool { return t.Kind == admin.Replayed }) {
-		e.Out.Say("Replayed records count once, except those that kolk 0.7.0 or older has replayed, and those that went " +
-			"to a compacted topic or to another partition. Those that went to a repartition topic need another replay " +
-			"if they fail again.")
+		e.Out.Say("Replayed records count once, except those that kolk 0.7.0 or older has replayed, and those that went "+
+			"to another partition. For that, the instances need READ on %s.", admin.ReplayedTopic(c.Application))
 	}
 	if len(t.SkipRecords) > 0 {
 		e.Out.Say("Remove the skipped records that name repartition topics: other records will have these offsets.")

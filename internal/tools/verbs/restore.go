@@ -182,6 +182,7 @@ func noteLetters(ctx context.Context, p *savepoint.Plan) {
 	if err != nil {
 		p.Note("The dead letters are not checked: %v.", err)
 	}
+	lacking = slices.DeleteFunc(lacking, func(id string) bool { return slices.Contains(p.Resent, id) })
 	if n := len(lacking); n > 0 {
 		p.Note("The savepoint lacks the records of %d dead letters, such as %s, and they are not read again. Use a "+
 			"savepoint of %s from after their replay, or produce them again.", n, lacking[0], s.Application)
