@@ -13,7 +13,7 @@ import (
 // ReplayHeader has the ID of the letter in a replayed record.
 const ReplayHeader = input.ReplayHeader
 
-// newReadings returns the carried.Config.Reading of a task. A driver without Replays begins no pass.
+// newReadings returns the carried.Config.Reading of a task. Without Replays, no pass begins.
 func (t *Task) newReadings() func(input int) meta.Reading {
 	e := &t.env
 	if e.Replays == nil {

@@ -42,14 +42,14 @@ type Replacement struct {
 	CopyOffset int64
 }
 
-// Deferral stands for a record that was replayed to a repartition topic, upstream of a join. The copy
-// goes with that topic, so later passes give the original the place of the copy. They know it by its
-// content, because offsets differ from pass to pass.
+// Deferral stands for a record that was replayed to a repartition topic, upstream of a join. The
+// copy goes with that topic, so later passes give the original the copy's place. They know it by
+// its content, because offsets differ from pass to pass.
 type Deferral struct {
 	Topic string `json:"topic"`      // without the name of the application
 	Key   uint64 `json:"key,string"` // see Hash
-	// Value is 0 after a miss. A new build may compute another value, and all records with this key and
-	// time have missed the row.
+	// Value is 0 after a miss. A new build may compute another value, and all records with this key
+	// and time have missed the row.
 	Value uint64 `json:"value,string"`
 	Time  int64  `json:"time"`  // event time
 	Place int64  `json:"place"` // see Copy

@@ -79,21 +79,11 @@ func (x *Listing) settle(ctx context.Context, dismisses bool) (sent int, err err
 	if err != nil {
 		return 0, err
 	}
-	entriesOfLetters := func() (all []*kgo.Record) {
-		for i, l := range letters {
-			e := replayed.Entry{Node: l.scope, IsDismissed: true, CoversNodes: !c.HasTopology()}
-			if !dismisses {
-				e = l.replayEntry(copies[i].Offset)
-			}
-			all = append(all, w.settle(l, e))
-		}
-		return all
-	}
 	flush := func() error {
 		if len(letters) == 0 {
 			return nil
 		}
-		err := w.commit(ctx, copies, entriesOfLetters)
+		err := w.commit(ctx, copies, func() []*kgo.Record { return w.entriesOf(letters, copies, c.HasTopology()) })
 		if err == nil {
 			sent, letters, copies, size = sent+len(letters), nil, nil, 0
 		}
@@ -120,6 +110,19 @@ func (x *Listing) settle(ctx context.Context, dismisses bool) (sent int, err err
 		return sent, fmt.Errorf("%s dead letters, after %d of %d: %w", verb, sent, x.Selected, err)
 	}
 	return sent, nil
+}
+
+// entriesOf returns the entries of letters whose copies were written. Without copies, the letters
+// are dismissed.
+func (w *writer) entriesOf(letters []*Letter, copies []*kgo.Record, hasTopology bool) (all []*kgo.Record) {
+	for i, l := range letters {
+		e := replayed.Entry{Node: l.scope, IsDismissed: true, CoversNodes: !hasTopology}
+		if len(copies) > 0 {
+			e = l.replayEntry(copies[i].Offset)
+		}
+		all = append(all, w.settle(l, e))
+	}
+	return all
 }
 
 // OtherReaders returns, for each user's topic among the sources, the other groups with offsets for

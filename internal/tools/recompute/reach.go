@@ -135,7 +135,7 @@ func (r *Reach) addInput(in *graph.Input, at Position, span Span) error {
 		if j.Settings(in.Name).MayCompact() {
 			r.add(Compaction, n, "compaction may have removed records of %s", in.Name)
 		}
-		r.add(Replay, n, "%s has replayed dead letters that cannot be matched with their originals, as those of 0.7.0", in.Name)
+		r.add(Replay, n, "%s has replayed dead letters that cannot be matched with their originals", in.Name)
 	}
 	if j.Env.MaxAhead > 0 && !in.ReplacesFutureTimes() || r.lost(at)[reasonAhead] > 0 {
 		r.add(NoLongerAhead, n, "MaxAhead may drop other records now than it has in the application")
