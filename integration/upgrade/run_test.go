@@ -184,6 +184,9 @@ func (in *instance) stop() {
 	in.t.Helper()
 	in.terminate()
 	for line := range strings.Lines(in.log()) {
+		if buildOf(in.binary) != everystate.Main && strings.Contains(line, "-contributions: the topology no longer has it") {
+			continue // the release lacks the store that main keeps for a grouped table
+		}
 		if strings.HasPrefix(line, "notice: store ") || strings.HasPrefix(line, "notice: topic ") {
 			in.t.Error(line)
 		}
