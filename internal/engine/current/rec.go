@@ -31,7 +31,8 @@ type Rec struct {
 	IsRestored bool
 	// IsOldRow is set if tables skip the input record: see input.Queues.IsOldRow.
 	IsOldRow bool
-	// FollowsTombstone is set if streams must delete the key first: see input.Queues.OvertakesTombstone.
+	// FollowsTombstone is set if streams must delete the key first: see
+	// input.Queues.OvertakesTombstone.
 	FollowsTombstone bool
 	// Erasure is nil unless the update follows from an erasure.
 	Erasure *Erasure
