@@ -59,6 +59,7 @@ func TestStatsAreExactAfterACheckpoint(t *testing.T) {
 	again.kv.Put("b", "1")
 	again.commit(t)
 	equal(t, "entries, overwrite taken as new", again.live.Stats().Entries, 3)
+	equal(t, "entries that may count twice", again.live.Stats().Unsure, 1)
 	equal(t, "look-ups", again.backend.gets, 0)
 	equal(t, "length", again.kv.Len(), 2)
 	equal(t, "entries", again.live.Stats().Entries, 2)
@@ -67,6 +68,41 @@ func TestStatsAreExactAfterACheckpoint(t *testing.T) {
 	if s.Entries != 2 || s.Bytes != 4 || s.Dirty != 0 {
 		t.Errorf("stats %+v", s)
 	}
+}
+
+func TestNoEntryCountsTwiceInAReport(t *testing.T) {
+	w := newFixture(texts, nil)
+	for _, key := range []string{"a", "b", "c", "d"} {
+		w.kv.Put(key, "1")
+	}
+	w.commit(t)
+	w.checkpoint(t)
+	w = newFixtureOn(texts, nil, w.backend.Backend)
+	has := func(what string, want int64) {
+		t.Helper()
+		entries, bytes := w.live.Stats().Sure()
+		equal(t, what, [2]int64{entries, bytes}, [2]int64{want, 2 * want})
+	}
+	if err := w.live.Restore([]byte("a"), []byte("2"), 0); err != nil {
+		t.Fatal(err)
+	}
+	has("after a restore on top of the disk", 4)
+	w.kv.Put("b", "2")
+	w.live.Rollback()
+	has("after a rollback", 4)
+	w.kv.Put("c", "2")
+	w.commit(t)
+	has("after a write without a read", 4)
+	w.kv.Put("new", "")
+	w.kv.Delete("new")
+	w.kv.Put("e", "1")
+	w.commit(t)
+	w.checkpoint(t)
+	has("after a checkpoint", 5)
+	w.kv.Put("d", "2")
+	w.commit(t)
+	equal(t, "length", w.kv.Len(), 5)
+	has("after Len has read the rows", 5)
 }
 
 func TestRestoreAndLoad(t *testing.T) {

@@ -286,6 +286,7 @@ type Stats struct {
 	// being read counts as new, until the next checkpoint has looked for its row. The store's Len
 	// is exact.
 	Entries int64
+	Unsure  int64 // how many entries may count twice for that reason
 	Bytes   int64 // bytes of the encoded keys and values at the last commit
 	Dirty   int64 // bytes of memory for dirty entries, which the next commit must flush
 	Pending int64 // bytes of memory for pending entries: committed, and not in the backend yet
@@ -294,6 +295,18 @@ type Stats struct {
 	Held    int64
 	Memory  int64 // bytes of memory in total, clean entries included
 	Expired int64 // entries that have expired since the store was opened
+}
+
+// Sure returns Entries and Bytes for reports, in which no entry may count twice. They may lack new
+// entries since the last checkpoint.
+func (s Stats) Sure() (entries, bytes int64) {
+	if s.Unsure == 0 {
+		return s.Entries, s.Bytes
+	}
+	if s.Unsure >= s.Entries { // the others were deleted
+		return 0, 0
+	}
+	return s.Entries - s.Unsure, s.Bytes - s.Bytes/s.Entries*s.Unsure
 }
 
 // Row is a row to write to the backend.

@@ -76,6 +76,7 @@ func (g *Global) State() GlobalState {
 func (g *Global) measure() {
 	if g.open != nil {
 		st := g.open.Stats()
-		g.state.Store.Entries, g.state.Store.Bytes, g.state.Store.Pending = st.Entries, st.Bytes, st.Pending
+		g.state.Store.Entries, g.state.Store.Bytes = st.Sure()
+		g.state.Store.Pending = st.Pending
 	}
 }

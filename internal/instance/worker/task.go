@@ -376,7 +376,8 @@ func (t *Task) report() report.Task {
 	}
 	for slot, s := range t.Stores().All() {
 		st, d := s.Stats(), t.sub.Stores[slot]
-		r.Stores = append(r.Stores, report.Store{Name: d.Name, Entries: st.Entries, Bytes: st.Bytes, Pending: st.Pending,
+		entries, bytes := st.Sure()
+		r.Stores = append(r.Stores, report.Store{Name: d.Name, Entries: entries, Bytes: bytes, Pending: st.Pending,
 			Expected: d.Expected, Since: t.since(slot)})
 		if r.Expired = append(r.Expired, st.Expired); t.expired != nil {
 			r.Expired[slot] = max(st.Expired, t.expired[slot]) // an abort must not lower a counter

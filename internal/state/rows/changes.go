@@ -238,6 +238,8 @@ func (m *Memory) Rollback() {
 		if !row.Has(present | waits | frozen) {
 			if c.was >= 0 { // the row never had the backend's value
 				c.part.rest.Add(packed.Hash(row.Key()))
+			} else if c.was == unknown {
+				m.size.unsure--
 			}
 			c.part.remove(c.ref)
 		}

@@ -175,6 +175,8 @@ func (m *Memory) applied(p *part, r state.Row) {
 	if was := m.was(row); was >= 0 {
 		m.size.rows++
 		m.size.bytes += m.rowSize(r.Key, int(was))
+	} else if was == unknown {
+		m.size.unsure--
 	}
 	was := int32(noRow)
 	if r.Value != nil {

@@ -159,6 +159,13 @@ func (s *Join) Restore(name, value []byte, _ int64) error {
 	return nil
 }
 
+// Stats implements state.Live. A Join does not keep count of Unsure: kolk writes each name once.
+func (s *Join) Stats() state.Stats {
+	st := s.Memory.Stats()
+	st.Unsure = 0
+	return st
+}
+
 // Load implements state.Live.
 func (s *Join) Load(to state.Loader, name, value []byte, _ int64) error {
 	s.Check()

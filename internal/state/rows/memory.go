@@ -45,6 +45,7 @@ type Memory struct {
 // sizes has what Stats returns, and what keeps memory within the budget.
 type sizes struct {
 	rows    int64 // number of committed entries, minus the rows in the backend
+	unsure  int64 // rows of which it is unknown whether the backend has them
 	bytes   int64 // size of the committed entries, minus that of the rows in the backend
 	waiting int64 // memory of the rows that wait for a checkpoint
 	frozen  int64 // memory for the running checkpoint
@@ -168,6 +169,7 @@ func (m *Memory) enter(p *part, hash uint64, name, stored []byte, mark packed.Ma
 		copy(v[:lead], stored)
 		copy(v[lead:], stored)
 	case mark == blank:
+		m.size.unsure++
 		row.SetLink(unknown)
 		row.Set(blank)
 	default:
@@ -282,6 +284,7 @@ func (m *Memory) learn(p *part, row packed.Row) {
 
 // teach sets what the backend has for an entry: a row, or nil.
 func (m *Memory) teach(row packed.Row, stored []byte) {
+	m.size.unsure--
 	if stored == nil {
 		m.setWas(row, noRow)
 		return
@@ -343,6 +346,7 @@ func (m *Memory) Stats() state.Stats {
 	pending := m.size.waiting + m.size.frozen
 	return state.Stats{
 		Entries: rows + m.size.rows + m.open.rows,
+		Unsure:  min(m.size.unsure, rows),
 		Bytes:   bytes - rows*int64(m.stamp) + m.size.bytes,
 		Dirty:   m.open.bytes,
 		Pending: pending,

@@ -172,6 +172,9 @@ func (g *segmented) discard(p *part, ref packed.Ref, row packed.Row) {
 		p.Mark(ref, blank, waits|present)
 		return
 	}
+	if was == unknown {
+		m.size.unsure--
+	}
 	p.Mark(ref, 0, waits)
 	p.remove(ref)
 }

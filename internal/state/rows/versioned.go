@@ -175,6 +175,7 @@ func (s *Versioned) Stats() state.Stats {
 	l, p := s.latest.Stats(), s.past.Stats()
 	return state.Stats{
 		Entries: l.Entries,
+		Unsure:  l.Unsure,
 		Bytes:   l.Bytes + p.Bytes,
 		Dirty:   l.Dirty + p.Dirty + s.puts.bytes,
 		Pending: l.Pending + p.Pending,
