@@ -317,10 +317,10 @@ func (in *Instance) Lost(hasRejoined bool) {
 	for _, t := range lost {
 		t.Lose()
 	}
-	in.release(lost, false)
-	if !hasRejoined {
+	if !hasRejoined { // before the release, for which a worker without a broker may take its whole time
 		in.env.Observer.Assigned(false)
 	}
+	in.release(lost, false)
 }
 
 // Resumed implements rebalance.Listener.

@@ -43,9 +43,9 @@ func TestProbes(t *testing.T) {
 	} {
 		r := reporttest.New()
 		r.Worker(0, func() (time.Duration, bool) { return c.worker.busy, c.worker.hasEnded })
-		r.TaskState("0_0", 0, report.TaskRunning)
 		r.Assigned(c.wasAssigned)
 		r.Assigned(false)
+		r.TaskState("0_0", 0, report.TaskRunning)
 		s := r.Snapshot()
 		s.State, s.Reason, s.IsReady = c.app.State, c.app.Reason, c.app.IsReady
 		for _, p := range []struct {

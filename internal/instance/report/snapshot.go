@@ -68,6 +68,7 @@ type TaskStatus struct {
 
 	restores   []Restore
 	isPromoted bool // the task opens without a restore
+	isLost     bool // the membership has ended, but the worker has not given the task up yet
 }
 
 // Busy returns for how long a worker has been overdue because of a function that does not return,
@@ -127,6 +128,9 @@ func (s *Status) Snapshot() Snapshot {
 		} else {
 			out.Notices = append(out.Notices, n)
 		}
+	}
+	if out.State == Joining {
+		maps.DeleteFunc(out.Tasks, func(_ string, t TaskStatus) bool { return t.isLost })
 	}
 	out.ended, out.firstWrong = s.ended.recent(), s.ended.firstWrong
 	return out

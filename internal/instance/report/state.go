@@ -45,6 +45,10 @@ func (s *Status) Assigned(isAssigned bool) {
 	s.mu.Lock()
 	s.isAssigned, s.now.WasAssigned = isAssigned, s.now.WasAssigned || isAssigned
 	s.awaitsGroup, s.warm = s.awaitsGroup && !s.hasSettled, nil
+	for id, t := range s.now.Tasks {
+		t.isLost = t.isLost || !isAssigned
+		s.now.Tasks[id] = t
+	}
 	s.mu.Unlock()
 	s.change(s.stateOfTasks)
 }
