@@ -134,14 +134,14 @@ type TaskHealth struct {
 // sample. A change shows within about a minute.
 type HotKey struct {
 	Topic string
-	Key   string  // as text
+	Key   string  // as JSON, so a string has quotes; cut after 200 bytes
 	Share float64 // part of all records that the task reads, from 0 to 1
 }
 
 // LargeEntry is a large entry of a store.
 type LargeEntry struct {
 	Store string
-	Key   string // as text, without the window
+	Key   string // as in HotKey, without the window
 	Bytes int64  // of key and value, as in the changelog
 }
 
@@ -150,7 +150,7 @@ type LargeEntry struct {
 // 64 KiB, and about 2 to 4 % of the counted bytes. Versioned stores are left out.
 type LargeKey struct {
 	Store string
-	Key   string // as text
+	Key   string // as in HotKey
 	Rows  int64
 	Bytes int64 // of keys and values, as in the changelog
 }
@@ -215,7 +215,8 @@ type Misplaced struct {
 	Wanted    int32  // the partition to which the key belongs
 }
 
-// StoreHealth describes the size of a store.
+// StoreHealth describes the size of a store. An entry that was written without being read may count
+// only from the next checkpoint on, which finds out whether it is new.
 type StoreHealth struct {
 	Name           string
 	Entries, Bytes int64 // at the last commit

@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/state/collection"
 	"github.com/kolkstreams/kolk/internal/state/element"
 	"github.com/kolkstreams/kolk/internal/state/rows"
+	"github.com/kolkstreams/kolk/internal/state/spelling"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -178,6 +179,7 @@ func (x *elementQueries) of(ctx context.Context, key any) results {
 
 // text answers "key" with its elements, and with "element" with one of them.
 func (x *elementQueries) text(ctx context.Context, q url.Values) (iter.Seq2[any, error], bool, error) {
+	keys, elements := spelling.KeysOf(x.key.serde), spelling.KeysOf(x.elements.serde)
 	entry := func(e result) any {
 		name := e.key.(rowName)
 		return struct {
@@ -185,7 +187,7 @@ func (x *elementQueries) text(ctx context.Context, q url.Values) (iter.Seq2[any,
 			Element any        `json:"element"`
 			Value   any        `json:"value"`
 			Time    *time.Time `json:"time,omitzero"`
-		}{name.key, name.element, e.value, utc(time.UnixMilli(e.at))}
+		}{keys.JSON(name.key), elements.JSON(name.element), e.value, utc(time.UnixMilli(e.at))}
 	}
 	key, err := (&reader{key: x.key}).keyIn(q, "key")
 	if err != nil || !q.Has("element") {

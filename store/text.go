@@ -2,16 +2,15 @@ package store
 
 import (
 	"context"
-	"encoding/json/v2"
 	"fmt"
 	"iter"
 	"math"
 	"net/url"
-	"reflect"
 	"strconv"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/spelling"
 )
 
 // A reader also takes queries as the parameters of a URL, which kolk.App.Handler lists. The entries
@@ -45,7 +44,10 @@ func utc(t time.Time) *time.Time {
 
 // keyValueText answers "key" with one entry, and "from", "to" or "prefix" with a range.
 func (r *reader) keyValueText(ctx context.Context, q url.Values) (iter.Seq2[any, error], bool, error) {
-	entry := func(e result) any { return textEntry{Key: e.key, Value: e.value, Time: utc(time.UnixMilli(e.at))} }
+	keys := spelling.KeysOf(r.key.serde)
+	entry := func(e result) any {
+		return textEntry{Key: keys.JSON(e.key), Value: e.value, Time: utc(time.UnixMilli(e.at))}
+	}
 	if q.Has("key") {
 		key, err := r.keyIn(q, "key")
 		return iterate(r.single(ctx, key, 0), entry), true, err
@@ -78,9 +80,10 @@ func (r *reader) windowText(ctx context.Context, q url.Values) (iter.Seq2[any, e
 		return nil, false, err
 	}
 	key, err := r.keyIn(q, "key")
+	keys := spelling.KeysOf(r.key.serde)
 	return iterate(r.during(ctx, key, from, to), func(e result) any {
-		return textEntry{Key: e.key, Start: utc(time.UnixMilli(e.lo)), End: utc(time.UnixMilli(e.hi)), Value: e.value,
-			Time: utc(time.UnixMilli(e.at))}
+		return textEntry{Key: keys.JSON(e.key), Start: utc(time.UnixMilli(e.lo)), End: utc(time.UnixMilli(e.hi)),
+			Value: e.value, Time: utc(time.UnixMilli(e.at))}
 	}), false, err
 }
 
@@ -91,9 +94,10 @@ func (r *reader) versionedText(ctx context.Context, q url.Values) (iter.Seq2[any
 	if err != nil {
 		return nil, false, err
 	}
+	keys := spelling.KeysOf(r.key.serde)
 	entry := func(e result) any {
 		from, to := e.validity()
-		return textEntry{Key: e.key, Value: e.value, From: utc(from), To: utc(to)}
+		return textEntry{Key: keys.JSON(e.key), Value: e.value, From: utc(from), To: utc(to)}
 	}
 	if !q.Has("key") && !q.Has("at") {
 		return iterate(r.prefix(ctx, nil), entry), false, nil
@@ -118,18 +122,15 @@ func (r *reader) single(ctx context.Context, key any, at int64) results {
 
 // keyIn reads a key from a parameter; nil if the parameter is missing. A string is written as it
 // is, and other types as JSON.
-func (r *reader) keyIn(q url.Values, name string) (_ any, err error) {
+func (r *reader) keyIn(q url.Values, name string) (any, error) {
 	if !q.Has(name) {
 		return nil, nil
 	}
-	text, key := q.Get(name), reflect.New(r.key.typ)
-	if r.key.typ.Kind() == reflect.String {
-		key.Elem().SetString(text)
-	} else if err = json.Unmarshal([]byte(text), key.Interface()); err != nil &&
-		json.Unmarshal([]byte(strconv.Quote(text)), key.Interface()) != nil { // a time is a string in JSON
-		return nil, fmt.Errorf("%w: %s: write a key of type %v as JSON: %w", state.ErrQuestion, name, r.key.typ, err)
+	key, err := spelling.KeysOf(r.key.serde).Parse(q.Get(name), r.key.typ)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s: %w", state.ErrQuestion, name, err)
 	}
-	return key.Elem().Interface(), nil
+	return key, nil
 }
 
 // timeIn reads a time from a parameter: as RFC 3339 or in ms since 1970.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state/spelling"
 )
 
 // Only a sample of an input's keys is checked: the first ones, and then one in sampleEvery. This
@@ -159,16 +160,12 @@ func (p PartitionCheck) Add(o PartitionCheck) PartitionCheck {
 	return p
 }
 
-// Readable returns a key as text of limited length. Strings are quoted, and a text that was cut
-// ends with "…".
-func Readable[K comparable](k K) string {
-	const longest = 100
-	text := fmt.Sprintf("%v", k)
-	if s, ok := any(k).(string); ok {
-		text = strconv.Quote(s)
-	}
-	if len(text) > longest {
-		return strings.ToValidUTF8(text[:longest], "") + "…"
+// Readable returns a key for a notice. Strings get the quotes of Go, which leave no control character
+// in the log.
+func Readable(key any) string {
+	text := spelling.KeysOf(nil).Short(key)
+	if strings.HasPrefix(text, `"`) {
+		return strconv.Quote(spelling.Unquoted(text))
 	}
 	return text
 }

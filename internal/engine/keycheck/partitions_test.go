@@ -103,11 +103,11 @@ func TestReadable(t *testing.T) {
 	if got := keycheck.Readable("a\x00é"); got != `"a\x00é"` {
 		t.Error(got)
 	}
-	if got := keycheck.Readable(pair{1, 2}); got != "{1 2}" {
+	if got := keycheck.Readable(pair{1, 2}); got != `{"A":1,"B":2}` {
 		t.Error(got)
 	}
-	if got := keycheck.Readable(strings.Repeat("x", 5000)); len(got) > 110 || !strings.HasPrefix(got, `"xxx`) ||
-		!strings.HasSuffix(got, "x…") {
+	if got := keycheck.Readable(strings.Repeat("x", 5000)); len(got) > 210 || !strings.HasPrefix(got, `"xxx`) ||
+		!strings.HasSuffix(got, `x…"`) {
 		t.Error(got)
 	}
 }

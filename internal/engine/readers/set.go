@@ -127,7 +127,7 @@ func (t *Set) Register(input int, r Reader) { t.sources[input].reader = t.skippi
 // DecodeKey returns a key of an input, for people to read.
 func (t *Set) DecodeKey(input int, key []byte) (any, error) {
 	if t.env.Sub.Inputs[input].Pattern != nil {
-		return key, nil
+		return string(key), nil
 	}
 	return t.sources[input].reader.DecodeKey(key)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/spelling"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -61,7 +62,7 @@ func NewCodec(ctx context.Context, s any, at serde.Target) *Codec {
 	if inner, ok := strings.CutPrefix(c.format, "optional("); ok {
 		c.format = strings.TrimSuffix(inner, ")")
 	}
-	c.isUntyped = ofAvro.MatchString(c.format) && slices.ContainsFunc(shape.Of(c.goType).Nodes, func(n shape.Node) bool {
+	c.isUntyped = spelling.IsAvro(c.format) && slices.ContainsFunc(shape.Of(c.goType).Nodes, func(n shape.Node) bool {
 		return n.Go != nil && n.Go.Kind() == reflect.Interface
 	})
 	if c.opts = optionsFor(c.format); at.Use != serde.Owns {
@@ -209,19 +210,19 @@ func (c *Codec) JSON(src []byte, headers ...engine.Header) (jsontext.Value, erro
 		if out, err := jsontext.AppendQuote(make([]byte, 0, len(src)+2), src); err == nil {
 			return out, nil
 		}
-		return Raw(src), nil
+		return spelling.Raw(src), nil
 	case c.format == "int64" && c.serde == any(serde.Int64()) && len(src) == 8: // counts are most of all state
 		n, _ := serde.Int64().Decode(src)
 		return strconv.AppendInt(nil, n, 10), nil
 	}
 	v, err := c.Decode(src, headers...)
 	if err != nil {
-		return Raw(src), err
+		return spelling.Raw(src), err
 	}
 	if out, err := c.marshal(v); err == nil {
 		return out, nil
 	}
-	return Raw(src), nil
+	return spelling.Raw(src), nil
 }
 
 func (c *Codec) marshal(v any) (_ jsontext.Value, err error) {
@@ -245,7 +246,7 @@ func (c *Codec) Marshal(v any) (jsontext.Value, error) {
 // JSON input topic takes whatever the application would read from a producer.
 func (c *Codec) Parse(src []byte) ([]byte, error) {
 	src = bytes.TrimSpace(src)
-	if raw, ok, err := parseRaw(src); ok || string(src) == "null" {
+	if raw, ok, err := spelling.ParseRaw(src); ok || string(src) == "null" {
 		return raw, c.wrap("read", err)
 	}
 	if c.isText() {
@@ -285,21 +286,14 @@ func (c *Codec) encodeText(s string) ([]byte, error) {
 
 func (c *Codec) unmarshal(src []byte) (_ any, err error) {
 	defer catch("its unmarshaler", &err)
-	v := reflect.New(c.goType)
-	if err = json.Unmarshal(src, v.Interface(), c.opts); err != nil {
-		v = reflect.New(c.goType)
-		if json.Unmarshal(lenient.Readable(shape.Of(c.goType), src), v.Interface(), c.opts) != nil {
-			return nil, err
-		}
-	}
-	return v.Elem().Interface(), nil
+	return spelling.Unmarshal(src, c.goType, c.opts)
 }
 
 // ParseText reads an argument of a command, or a cell of a table. As in the HTTP API, a string is
 // written as it is, and other types as JSON. Raw is understood for all types.
 func (c *Codec) ParseText(s string) ([]byte, error) {
 	src := []byte(s)
-	if raw, ok, err := parseRaw(src); ok {
+	if raw, ok, err := spelling.ParseRaw(src); ok {
 		return raw, c.wrap("read", err)
 	}
 	switch {

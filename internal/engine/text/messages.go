@@ -6,7 +6,6 @@ import (
 	"encoding/json/v2"
 	"errors"
 	"io"
-	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/oneof"
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/state/spelling"
 )
 
 func marshalMessage(enc *jsontext.Encoder, m proto.Message) error {
@@ -27,6 +27,14 @@ func marshalMessage(enc *jsontext.Encoder, m proto.Message) error {
 		return err
 	}
 	return enc.WriteValue(out)
+}
+
+func unmarshalMessage(dec *jsontext.Decoder, m proto.Message) error {
+	src, err := dec.ReadValue()
+	if err != nil {
+		return err
+	}
+	return protojson.Unmarshal(src, m)
 }
 
 // marshalMessageOrRaw writes the bytes of a message that JSON cannot hold, such as an Any of an
@@ -39,21 +47,13 @@ func marshalMessageOrRaw(enc *jsontext.Encoder, m proto.Message) error {
 	if err != nil {
 		return err
 	}
-	return enc.WriteValue(Raw(encoded))
-}
-
-// marshalNonFinite writes "NaN", "Infinity" or "-Infinity", and leaves other numbers to the caller.
-func marshalNonFinite[F float32 | float64](enc *jsontext.Encoder, number F) error {
-	if f := float64(number); math.IsNaN(f) || math.IsInf(f, 0) {
-		return enc.WriteToken(jsontext.Float(f))
-	}
-	return errors.ErrUnsupported
+	return enc.WriteValue(spelling.Raw(encoded))
 }
 
 var (
 	messageOptions = json.WithMarshalers(json.MarshalToFunc(marshalMessageOrRaw))
 	structOptions  = json.WithMarshalers(json.JoinMarshalers(
-		json.MarshalToFunc(marshalNonFinite[float32]), json.MarshalToFunc(marshalNonFinite[float64])))
+		json.MarshalToFunc(spelling.MarshalNonFinite[float32]), json.MarshalToFunc(spelling.MarshalNonFinite[float64])))
 )
 
 // QueryOptions returns the options with which the HTTP API writes the values of a serde. Messages
@@ -72,11 +72,11 @@ func QueryOptions(serdeName string) json.Options {
 // their JSON.
 func (c *Codec) Loses(src []byte, shown jsontext.Value) bool {
 	isProtobuf := strings.Contains(c.format, "protobuf") || c.goType.Implements(reflect.TypeFor[proto.Message]())
-	if src == nil || !isProtobuf || bytes.Equal(shown, Raw(src)) {
+	if src == nil || !isProtobuf || bytes.Equal(shown, spelling.Raw(src)) {
 		return false
 	}
 	// The JSON of a google.protobuf.Value can look like Raw, or like a delete.
-	if _, looksRaw, _ := parseRaw(shown); looksRaw || string(shown) == "null" {
+	if _, looksRaw, _ := spelling.ParseRaw(shown); looksRaw || string(shown) == "null" {
 		return true
 	}
 	v, err := c.Decode(src)

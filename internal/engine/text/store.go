@@ -10,6 +10,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/element"
+	"github.com/kolkstreams/kolk/internal/state/spelling"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -68,12 +69,12 @@ func (s *Store) Row(name, value []byte, at int64) (r Row, err error) {
 	}
 	key, start, end, keyErr := s.Decl.Split(name)
 	if keyErr != nil {
-		r.Key = Raw(name)
+		r.Key = spelling.Raw(name)
 	} else if r.Key, keyErr = s.Key.JSON(key); s.IsWindowed() {
 		r.Start, r.End = Time(start), Time(end)
 	}
 	if s.Decl.IsAuxiliary(name) {
-		r.Value = Raw(value)
+		r.Value = spelling.Raw(value)
 		return r, s.wrap(keyErr)
 	}
 	if _, e, ok := element.Cut(name[:max(0, len(name)-s.Decl.Layout.Form.Tail())]); ok && s.Element != nil {

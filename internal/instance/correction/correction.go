@@ -17,6 +17,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/element"
+	"github.com/kolkstreams/kolk/internal/state/spelling"
 )
 
 // correction is a request in an instance.
@@ -149,7 +150,7 @@ func (x *correction) locate(ctx context.Context) error {
 	view := x.View(x.main.Decl)
 	s := &search{View: view}
 	key := string(x.Key)
-	if j, err := x.main.Key.JSON(x.main.key); err == nil && !bytes.Equal(j, text.Raw(x.main.key)) {
+	if j, err := x.main.Key.JSON(x.main.key); err == nil && !bytes.Equal(j, spelling.Raw(x.main.key)) {
 		key = text.Plain(j)
 	} else if k, err := x.main.Key.Decode(x.main.key); err == nil {
 		key = fmt.Sprint(k)

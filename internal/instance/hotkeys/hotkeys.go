@@ -8,9 +8,10 @@ import (
 	"math/rand/v2"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/engine/keycheck"
+	"github.com/kolkstreams/kolk/internal/state/spelling"
 )
 
 const (
@@ -83,19 +84,31 @@ func (in *Input) Top(n int, text func(key []byte) string) []Count {
 	return in.keys.top(n, text)
 }
 
-// Text returns an encoded key in readable form. If decode is nil or fails, Text shows the bytes.
-func Text(decode func([]byte) (any, error), key []byte) (text string) {
+// Text returns an encoded key as JSON of limited length. If decode is nil or fails, Text shows the bytes.
+func Text(keys spelling.Keys, decode func([]byte) (any, error), key []byte) (text string) {
 	defer func() {
 		if recover() != nil {
-			text = keycheck.Readable(string(key))
+			text = keys.Short(string(key))
 		}
 	}()
+	if len(key) == keyBytes { // it was cut, perhaps within a character
+		key = withoutPartialRune(key)
+	}
 	if decode != nil {
 		if k, err := decode(key); err == nil {
-			return keycheck.Readable(k)
+			return keys.Short(k)
 		}
 	}
-	return keycheck.Readable(string(key))
+	return keys.Short(string(key))
+}
+
+func withoutPartialRune(text []byte) []byte {
+	for n := range utf8.UTFMax {
+		if whole := text[:len(text)-n]; utf8.Valid(whole) {
+			return whole
+		}
+	}
+	return text
 }
 
 // Skew compares each task with the others of its sub-topology: it returns how many times the

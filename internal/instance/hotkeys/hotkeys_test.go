@@ -9,11 +9,13 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/instance/hotkeys"
+	"github.com/kolkstreams/kolk/internal/state/spelling"
 )
 
 var start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -149,12 +151,13 @@ func TestText(t *testing.T) {
 		key    string
 		want   string
 	}{
-		{nil, "a\x00", `"a\x00"`},
+		{nil, "a\x00", `"a\u0000"`},
 		{number, "\x01\x00", "256"},
-		{number, "\x01", `"\x01"`}, // decode panics
+		{nil, strings.Repeat("€", 100)[:256], `"` + strings.Repeat("€", 66) + `…"`},
+		{number, "\x01", `"\u0001"`}, // decode panics
 		{func([]byte) (any, error) { return nil, errors.New("no") }, "x", `"x"`},
 	} {
-		if got := hotkeys.Text(c.decode, []byte(c.key)); got != c.want {
+		if got := hotkeys.Text(spelling.KeysOf(nil), c.decode, []byte(c.key)); got != c.want {
 			t.Errorf("%q is %s, want %s", c.key, got, c.want)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/hotkeys"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/spelling"
 )
 
 // rankEvery is the time between two rankings of a task's keys by size.
@@ -74,7 +75,8 @@ func (t *Task) largeKeys() (out []report.LargeKey) {
 			continue
 		}
 		d := t.sub.Stores[slot]
-		for _, k := range s.rows.Top(func(key []byte) string { return hotkeys.Text(ownerDecoder(d), key) }) {
+		text := func(key []byte) string { return hotkeys.Text(spelling.KeysOf(d.OwnerSerde()), ownerDecoder(d), key) }
+		for _, k := range s.rows.Top(text) {
 			out = append(out, report.LargeKey{Store: d.Name, Key: k.Key, Rows: k.Rows, Bytes: k.Bytes})
 		}
 	}

@@ -3,6 +3,7 @@ package worker
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/hotkeys"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
+	"github.com/kolkstreams/kolk/internal/state/spelling"
 )
 
 // keys watches the keys of a task: which of them most records have, and which have large entries.
@@ -65,7 +67,7 @@ func (t *Task) reportKeys(r *report.Task, now time.Time) {
 			r.LargeEntries = append(r.LargeEntries, report.LargeEntry{Store: d.Name, Key: e.Key, Bytes: e.Bytes})
 			if limit == 0 { // this is the largest
 				if limit = int64(t.worker.env.Cluster.Topics.BatchLimit(t.logTopic(d))); e.Bytes > limit/2 && d.Source == "" {
-					r.LargeEntry = t.largeNotice(d, "the entry of key "+e.Key, e.Bytes, limit)
+					r.LargeEntry = t.largeNotice(d, "the entry of key "+spelling.Unquoted(e.Key), e.Bytes, limit)
 				}
 			}
 		}
@@ -74,9 +76,23 @@ func (t *Task) reportKeys(r *report.Task, now time.Time) {
 
 // inputKey returns the function that makes keys of an input readable.
 func (t *Task) inputKey(input int) func([]byte) string {
-	return func(key []byte) string {
-		return hotkeys.Text(func(key []byte) (any, error) { return t.Readers().DecodeKey(input, key) }, key)
+	decode := func(key []byte) (any, error) { return t.Readers().DecodeKey(input, key) }
+	return func(key []byte) string { return hotkeys.Text(spelling.KeysOf(t.keySerde(input)), decode, key) }
+}
+
+// keySerde returns the serde of the keys of an input, or nil.
+func (t *Task) keySerde(input int) any {
+	in := t.sub.Inputs[input].Source()
+	serdes := in.Node.Serdes
+	for _, out := range t.worker.env.Graph.Outputs() { // only its writer describes a repartition topic
+		if in.Repartition && out.Topic == in.Topic {
+			serdes = out.Node.Serdes
+		}
 	}
+	if serdes == nil || serdes.Key == nil {
+		return nil
+	}
+	return reflect.ValueOf(serdes.Key).Elem().Interface()
 }
 
 // hotNotice says that one key makes a task do more work than others. isInternal is set if kolk
@@ -85,7 +101,7 @@ func hotNotice(task string, k report.HotKey, isInternal bool) notice.Notice {
 	n := notice.Notice{
 		Kind: notice.HotKey, Task: task, Subject: "task " + task,
 		Problem: fmt.Sprintf("%.0f %% of its records have the key %s of topic %s, so it has more to do than other tasks, "+
-			"and more instances do not help", 100*k.Share, k.Key, k.Topic),
+			"and more instances do not help", 100*k.Share, spelling.Unquoted(k.Key), k.Topic),
 		Remedy: "if a Count or Reduce reads the topic, give its GroupBy the option topology.HotKeys; " +
 			"leave the key out with Filter if nobody needs it",
 	}

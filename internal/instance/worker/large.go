@@ -8,6 +8,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/hotkeys"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/spelling"
 )
 
 // warnEvery is the time between two log lines about the large entries of a store.
@@ -16,7 +17,9 @@ const warnEvery = 10 * time.Minute
 // largest returns the largest entries that were lately written to a store, the largest first.
 func (t *Task) largest(slot int) []hotkeys.Entry {
 	d := t.sub.Stores[slot]
-	return t.keys.stores[slot].Top(func(name []byte) string { return hotkeys.Text(d.DecodeKey, d.RecordKey(name)) })
+	return t.keys.stores[slot].Top(func(name []byte) string {
+		return hotkeys.Text(spelling.KeysOf(d.Layout.Key), d.DecodeKey, d.RecordKey(name))
+	})
 }
 
 // warnOfLarge logs an entry that nears the limit of its changelog. It does so before the entry is

@@ -19,6 +19,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/spelling"
 )
 
 // Instance reads state through the HTTP API of an instance.
@@ -158,7 +159,7 @@ func (t *Top) Ask(ctx context.Context, c *serve.Client, urls []string, store str
 			var sub, partition int32
 			_, _ = fmt.Sscanf(task.Task, "%d_%d", &sub, &partition) // all releases name tasks so
 			for _, h := range task.HotKeys {
-				h.Partition, h.Key = partition, unquoted(h.Key)
+				h.Partition, h.Key = partition, spelling.Unquoted(h.Key)
 				t.Hot = append(t.Hot, h)
 			}
 			t.Large = appendLarge(t.Large, task.LargeEntries, store, partition)
@@ -174,20 +175,12 @@ func (t *Top) Ask(ctx context.Context, c *serve.Client, urls []string, store str
 
 func appendLarge(to, reported []Large, store string, partition int32) []Large {
 	for _, l := range reported {
-		l.Key, _ = jsontext.AppendQuote(nil, unquoted(text.Plain(l.Key))) // invalid UTF-8 is replaced
+		l.Key, _ = jsontext.AppendQuote(nil, spelling.Unquoted(text.Plain(l.Key))) // invalid UTF-8 is replaced
 		if l.Partition = partition; store == "" || l.Store == store {
 			to = append(to, l)
 		}
 	}
 	return to
-}
-
-// unquoted returns a key of Health as `state get` takes it.
-func unquoted(key string) string {
-	if s, err := strconv.Unquote(key); err == nil {
-		return s
-	}
-	return key
 }
 
 // Keep sorts the lists, and keeps the first n of each.
