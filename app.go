@@ -318,7 +318,7 @@ func (a *App) Handle(pattern string, h http.Handler) {
 // # The HTTP API
 //
 // GET /stores lists the stores, and GET /stores/NAME reads one, on any instance. Keys that are not
-// strings are written as JSON, as the commands print them. The parameters depend on the kind of store:
+// strings are written as JSON, as commands print them. The parameters depend on the kind of store:
 //
 //   - Key-value: key, or from and to, or prefix. from and to compare the encoded keys.
 //   - Windows and sessions: from and to as times, with or without key.

@@ -160,8 +160,8 @@ func (p PartitionCheck) Add(o PartitionCheck) PartitionCheck {
 	return p
 }
 
-// Readable returns a key for a notice. Strings get the quotes of Go, which leave no control character
-// in the log.
+// Readable returns a key for a notice. Strings get the quotes of Go, which leave no control
+// character in the log.
 func Readable(key any) string {
 	text := spelling.KeysOf(nil).Short(key)
 	if strings.HasPrefix(text, `"`) {

@@ -84,7 +84,7 @@ func (in *Input) Top(n int, text func(key []byte) string) []Count {
 	return in.keys.top(n, text)
 }
 
-// Text returns an encoded key as JSON of limited length. If decode is nil or fails, Text shows the bytes.
+// Text returns an encoded key as short JSON. If decode is nil or fails, Text shows the bytes.
 func Text(keys spelling.Keys, decode func([]byte) (any, error), key []byte) (text string) {
 	defer func() {
 		if recover() != nil {

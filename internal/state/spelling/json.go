@@ -1,6 +1,6 @@
-// Package spelling has the JSON in which people read and write the values of Go types. Commands, the
-// HTTP API, Health and the web page all use it, so a key that one of them shows is understood by
-// the others.
+// Package spelling has the JSON in which people read and write the values of Go types. Commands,
+// the HTTP API, Health and the web page all use it, so a key that one of them shows is understood
+// by the others.
 package spelling
 
 import (

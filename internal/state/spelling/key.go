@@ -18,7 +18,7 @@ type Keys struct {
 	isUUID bool
 }
 
-// KeysOf returns the Keys of a serde.Serde of any type. If that is nil, all fields of a key are shown.
+// KeysOf returns the Keys of a serde.Serde of any type. With nil, all fields of a key are shown.
 func KeysOf(keySerde any) Keys {
 	var name string
 	if keySerde != nil {

@@ -61,7 +61,7 @@ func TestHotKeyAndItsTaskAreNamed(t *testing.T) {
 		if len(h.Notices) != 1 {
 			w.T.Fatalf("notices %+v", h.Notices)
 		}
-		if n := h.Notices[0]; n.Subject != "task "+hot.Task || !strings.Contains(n.Problem, `"key-0"`) ||
+		if n := h.Notices[0]; n.Subject != "task "+hot.Task || !strings.Contains(n.Problem, "the key key-0 ") ||
 			!strings.Contains(n.Remedy, "HotKeys") {
 			w.T.Errorf("notice %+v", n)
 		}

@@ -326,18 +326,14 @@ const lostFor = 7 * 24 * time.Hour
 // checkLost shows the losses whose notices may have ended with their tasks. A total does not tell
 // whether its share of the records matters, so it is no warning.
 func (t *triage) checkLost() {
-	sums, tasks := make(map[string]Lost), make(map[string][]string)
+	tasks := make(map[string][]string)
 	for _, task := range t.s.Tasks {
-		for reason, total := range task.Lost {
-			sum := sums[reason]
-			if sum.Records += total.Records; total.Last.After(sum.Last) {
-				sum.Last = total.Last
-			}
-			sums[reason], tasks[reason] = sum, append(tasks[reason], task.ID)
+		for reason := range task.Lost {
+			tasks[reason] = append(tasks[reason], task.ID)
 		}
 	}
-	for _, reason := range slices.Sorted(maps.Keys(sums)) {
-		if sum := sums[reason]; time.Since(sum.Last) < lostFor {
+	for _, reason := range slices.Sorted(maps.Keys(t.s.Lost)) {
+		if sum := t.s.Lost[reason]; time.Since(sum.Last) < lostFor {
 			var command string
 			if slices.Contains(graph.Kept, reason) {
 				command = t.command("dlq", "list", "--reason", reason)

@@ -82,7 +82,7 @@ func (r *Reader) finish(ctx context.Context, f *facts, c *admin.Client) *Status 
 	ctx, cancel := context.WithTimeout(ctx, r.Within)
 	defer cancel()
 	if f.chooseSubs(c); c != nil {
-		f.aliases = c.Graph.Aliases()
+		f.aliases, f.sorting = c.Graph.Aliases(), sortingOf(c.Graph, c.Application)
 		f.hasNoGroup = c.Graph.HasOnlyGlobals()
 	}
 	var all sync.WaitGroup

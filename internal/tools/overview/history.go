@@ -2,6 +2,8 @@ package overview
 
 import (
 	"math"
+	"slices"
+	"sync"
 	"time"
 )
 
@@ -68,6 +70,35 @@ func historyOf(instances map[string][]sample, now time.Time) History {
 		}
 	}
 	return h
+}
+
+// peaks has the highest lags that a Status has shown in each period. Without them, the history
+// would lack a lag that came and went between two samples, or that of a task that did not run.
+type peaks struct {
+	mu  sync.Mutex
+	all []sample // the newest last
+}
+
+func (p *peaks) note(s *Status) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	at := s.At.Truncate(sampleEvery).Add(sampleEvery).Unix()
+	if len(p.all) == 0 || p.all[len(p.all)-1].Time != at {
+		p.all = keep(p.all, sample{Time: at})
+	}
+	peak := &p.all[len(p.all)-1]
+	peak.Lag, peak.LagSeconds = max(peak.Lag, float64(s.Lag)), max(peak.LagSeconds, s.LagSeconds)
+}
+
+func (p *peaks) raise(h *History) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, peak := range p.all {
+		if row := slices.Index(h.Times, peak.Time); row >= 0 && peak.Lag > 0 { // a lag of 0 may be unknown
+			fold(&h.Lag[row], &peak.Lag, math.Max)
+			fold(&h.LagSeconds[row], &peak.LagSeconds, math.Max)
+		}
+	}
 }
 
 func fold(cell **float64, v *float64, by func(a, b float64) float64) {

@@ -5,6 +5,7 @@ import (
 	"encoding/json/jsontext"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,10 +18,13 @@ const lettersShown = 50
 
 // DeadLetters has the newest dead letters and kept records, as `dlq list` prints them.
 type DeadLetters struct {
-	Topics  []string     `json:"topics"`
-	Command string       `json:"command"` // that replays them
+	Topics  []string     `json:"topics"` // of dead letters
 	Letters []dlq.Letter `json:"letters"`
-	Hidden  string       `json:"hidden,omitzero"` // why all keys and values are null
+	Kept    []dlq.Letter `json:"kept"`
+	// The commands replay Letters and Kept. Each is empty if none of these can be replayed.
+	Command     string `json:"command,omitzero"`
+	KeptCommand string `json:"kept_command,omitzero"`
+	Hidden      string `json:"hidden,omitzero"` // why all keys and values are null
 }
 
 func (s *server) letters(ctx context.Context) (any, error) {
@@ -34,15 +38,30 @@ func (s *server) letters(ctx context.Context) (any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the dead letters: %w; or use %s", err, s.Command("dlq", "list"))
 	}
-	out := DeadLetters{Topics: c.LetterTopics(), Command: s.Command(dlqWords("replay", c.DeadLetters)...), Letters: all}
-	if len(all) > 0 && strings.HasPrefix(all[0].ID, graph.DroppedTopic(c.Application)+"/") { // so there are only those
-		out.Command = s.Command("dlq", "replay", "--reason", all[0].Reason)
-	}
-	for i, l := range all {
-		all[i].Error, all[i].Key, all[i].Value = cut(l.Error), cutJSON(l.Key), cutJSON(l.Value)
+	out := DeadLetters{Topics: c.DeadLetters}
+	var reasons []string
+	for _, l := range all {
+		l.Error, l.Key, l.Value = cut(l.Error), cutJSON(l.Key), cutJSON(l.Value)
 		if s.hidden != nil {
-			all[i].Key, all[i].Value, out.Hidden = nil, nil, s.hidden.Error()
+			l.Key, l.Value, out.Hidden = nil, nil, s.hidden.Error()
 		}
+		isKept := strings.HasPrefix(l.ID, graph.DroppedTopic(c.Application)+"/")
+		if isKept {
+			out.Kept = append(out.Kept, l)
+		} else {
+			out.Letters = append(out.Letters, l)
+		}
+		switch {
+		case l.State != dlq.Unknown && !slices.Contains(dlq.Replayable, l.State):
+		case isKept:
+			reasons = union(reasons, l.Reason)
+		default:
+			out.Command = s.Command(dlqWords("replay", c.DeadLetters)...)
+		}
+	}
+	if len(reasons) > 0 {
+		slices.Sort(reasons)
+		out.KeptCommand = s.Command("dlq", "replay", "--reason", strings.Join(reasons, ","))
 	}
 	return out, nil
 }

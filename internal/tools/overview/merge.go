@@ -14,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/notice"
+	"github.com/kolkstreams/kolk/internal/state/spelling"
 	"github.com/kolkstreams/kolk/rebalance"
 )
 
@@ -32,7 +33,8 @@ type facts struct {
 	pause         *Pause
 	pauseErr      error
 	heir          pause.Heir
-	aliases       graph.Aliases // of the nodes of this build
+	aliases       graph.Aliases     // of the nodes of this build
+	sorting       map[string]string // of this build: see Status.Sorting
 }
 
 // member is a member of the group with its report. Its Description may be empty.
@@ -53,7 +55,9 @@ type span struct {
 // status combines the facts. command returns the command line of a verb.
 func (f *facts) status(command func(...string) string) *Status {
 	s := &Status{Application: f.application, At: time.Now().UTC(), Pause: f.pause, Tasks: f.tasks(),
-		Nodes: make(map[string]NodeStats)}
+		Nodes: make(map[string]NodeStats), Sorting: make(map[string]string)}
+	maps.Copy(s.Sorting, f.sorting)
+	s.Lost, s.LostUnknown = lostIn(s.Tasks), f.partitions == nil && !f.hasNoGroup || f.offsetsErr != nil
 	s.LagUnknown = len(s.Tasks) == 0 || slices.ContainsFunc(s.Tasks, func(t Task) bool { return t.LagUnknown })
 	for _, t := range s.Tasks {
 		s.Rate, s.Lag, s.LagSeconds = s.Rate+t.Rate, s.Lag+t.Lag, max(s.LagSeconds, t.LagSeconds)
@@ -64,6 +68,7 @@ func (f *facts) status(command func(...string) string) *Status {
 			addNode(s.Nodes, name, n)
 		}
 		s.Pause = cmp.Or(s.Pause, m.report.Pause)
+		maps.Copy(s.Sorting, m.report.Sorting)
 	}
 	slices.SortStableFunc(s.Instances, func(a, b Instance) int { return cmp.Compare(a.Name, b.Name) })
 	for _, m := range f.members {
@@ -78,6 +83,22 @@ func (f *facts) status(command func(...string) string) *Status {
 	s.Attention = attention(f, s, command)
 	s.State = f.state(s)
 	return s
+}
+
+// lostIn adds up the totals of tasks.
+func lostIn(tasks []Task) map[string]Lost {
+	sums := make(map[string]Lost)
+	for _, t := range tasks {
+		for reason, total := range t.Lost {
+			sum := sums[reason]
+			sum.Records += total.Records
+			if total.Last.After(sum.Last) {
+				sum.Last = total.Last
+			}
+			sums[reason] = sum
+		}
+	}
+	return sums
 }
 
 func (f *facts) state(s *Status) string {
@@ -200,16 +221,20 @@ func (f *facts) tasks() (out []Task) {
 // instance may still report its tasks.
 func (f *facts) place(all map[rebalance.TaskID]Task) map[rebalance.TaskID][]Standby {
 	for _, m := range f.members {
+		state := "unknown"
+		if m.report.Instance.State == "joining" { // it has lost its membership, and the tasks with it
+			state = "closed"
+		}
 		for _, id := range m.Tasks {
-			all[f.taskID(&m, id.String())] = Task{Instance: m.id(), State: "unknown"}
+			all[f.taskID(&m, id.String())] = Task{Instance: m.id(), State: state}
 		}
 	}
 	standbys := make(map[rebalance.TaskID][]Standby)
 	for _, m := range f.members {
 		for _, t := range m.report.Tasks {
 			id := f.taskID(&m, t.ID)
-			if t.Instance = m.id(); all[id].Instance == "" || all[id].Instance == t.Instance {
-				all[id] = t
+			if all[id].Instance == "" || all[id].Instance == m.id() {
+				all[id] = m.shown(t)
 			}
 		}
 		for task, s := range m.report.Standbys {
@@ -219,6 +244,25 @@ func (f *facts) place(all map[rebalance.TaskID]Task) map[rebalance.TaskID][]Stan
 		}
 	}
 	return standbys
+}
+
+// shown returns a task of the member's report as a Status has it.
+func (m *member) shown(t Task) Task {
+	t.Instance = m.id()
+	isCutOff := slices.ContainsFunc(m.report.Notices, func(n notice.Notice) bool { return n.Kind == notice.Brokers })
+	if t.State == "running" && isCutOff {
+		t.State, t.Waiting = "stalled", "no broker answers"
+	}
+	for i, k := range t.HotKeys {
+		t.HotKeys[i].Key = spelling.Unquoted(k.Key)
+	}
+	for i, e := range t.LargeEntries {
+		t.LargeEntries[i].Key = spelling.Unquoted(e.Key)
+	}
+	for i, k := range t.LargeKeys {
+		t.LargeKeys[i].Key = spelling.Unquoted(k.Key)
+	}
+	return t
 }
 
 // withOffsets adds what Kafka says of a task's inputs. The owner's lag is more recent than the

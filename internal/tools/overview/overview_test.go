@@ -205,6 +205,23 @@ func TestMeterGivesRatesAndTrendsAndForgets(t *testing.T) {
 	})
 }
 
+func TestHistoryHasEachLagThatAStatusHasShown(t *testing.T) {
+	var shown peaks
+	for second, lag := range []int64{0, 900, 2, 0, 0, 0, 1} {
+		shown.note(&Status{At: time.Unix(100+int64(second), 0), Lag: lag})
+	}
+	h := historyOf(map[string][]sample{"a": {{Time: 100}, {Time: 105, Lag: 3}, {Time: 110, Lag: 4}}}, time.Unix(113, 0))
+	shown.raise(&h)
+	same(t, "lag", h.Lag, []*float64{new(0.0), new(900.0), new(4.0)})
+}
+
+func TestTasksOfAnInstanceWithoutBrokersAreStalled(t *testing.T) {
+	f := healthy(2)
+	f.members[1].report.Notices = []notice.Notice{{Kind: notice.Brokers}}
+	tasks := f.status(joined).Tasks
+	same(t, "states", []string{tasks[0].State, tasks[1].State}, []string{"running", "stalled"})
+}
+
 func TestViewersShareAnAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := 0

@@ -32,7 +32,8 @@ type instanceReport struct {
 	Slipping        []string             `json:"slipping"`     // tasks whose lag grows, in records or in time
 	DeadLetters     []string             `json:"dead_letters"` // topics
 	Gone            []Instance           `json:"gone"`
-	Copies          map[string]Copy      `json:"copies,omitempty"` // by task
+	Copies          map[string]Copy      `json:"copies,omitempty"`  // by task
+	Sorting         map[string]string    `json:"sorting,omitempty"` // as in Status
 }
 
 // Marshal returns the JSON of a type of this package. Keys may have any bytes.

@@ -30,7 +30,8 @@ type server struct {
 	hidden   error // why keys and values of records are not shown; nil if they are
 	meter    *meter
 	samples  map[string][]sample // by instance, also if it is gone; only history uses it
-	heir     lastHeir            // only status uses it
+	peaks    peaks
+	heir     lastHeir // only status uses it
 
 	mu    sync.Mutex
 	peers []rebalance.Peer // of the last assignment
@@ -44,7 +45,8 @@ type server struct {
 // minutes, topology the nodes and edges, records?topic=NAME a topic's latest records, and
 // dead-letters the newest 50 dead letters. Responses are cached for a second, and can take about
 // four seconds if brokers or peers do not answer. History and the counts of failed records are lost
-// when their instance ends, and history lacks the lag of tasks that do not run.
+// when their instance ends, and history has the lag of tasks that do not run only while somebody
+// looks.
 func Mount(app *kolk.App, top *topology.Topology, access kolk.HTTP, command func(...string) string) {
 	s := &server{app: app, inside: host.Of(app), meter: newMeter(), samples: make(map[string][]sample)}
 	s.settings = s.inside.Settings()
@@ -150,7 +152,7 @@ func (s *server) report() instanceReport {
 	r.Instance.ID = s.id()
 	r.Instance.Name, r.Instance.Version, r.Instance.Topology = s.settings.InstanceID, version(), s.topology.ID
 	if c := s.kafka(); c != nil {
-		r.DeadLetters = c.DeadLetters
+		r.DeadLetters, r.Sorting = c.DeadLetters, sortingOf(c.Graph, c.Application)
 	}
 	_, r.Gone = s.group()
 	return r
@@ -185,6 +187,7 @@ func (s *server) status(ctx context.Context) *Status {
 	f.members[i].report = own
 	out := s.finish(ctx, f, c)
 	out.ServedBy, out.Topology = f.members[i].id(), s.topology.ID
+	s.peaks.note(out)
 	return out
 }
 
@@ -258,7 +261,9 @@ func (s *server) history(ctx context.Context) History {
 	maps.DeleteFunc(s.samples, func(_ string, all []sample) bool {
 		return len(all) == 0 || all[len(all)-1].Time < now.Add(-remembered).Unix()
 	})
-	return historyOf(s.samples, now)
+	h := historyOf(s.samples, now)
+	s.peaks.raise(&h)
+	return h
 }
 
 // ownHistory is the history of one instance.

@@ -28,6 +28,10 @@ type Status struct {
 	Nodes       map[string]NodeStats `json:"nodes"` // by Node.Name
 
 	Pending []Pending `json:"pending,omitzero"` // of the tasks without lag
+
+	Lost        map[string]Lost   `json:"lost,omitempty"`        // of all tasks, by reason
+	LostUnknown bool              `json:"lost_unknown,omitzero"` // Kafka has not told all totals
+	Sorting     map[string]string `json:"sorting,omitempty"`     // the input of each sorting topic
 }
 
 // Pause is the pause of an application.
@@ -80,7 +84,7 @@ type Task struct {
 	Sub          int              `json:"sub"`
 	Partition    int32            `json:"partition"`
 	Instance     string           `json:"instance,omitzero"`
-	State        string           `json:"state"` // running, restoring, unowned or unknown
+	State        string           `json:"state"` // running, restoring, stalled, closed, unowned or unknown
 	Rate         float64          `json:"rate"`
 	Lag          int64            `json:"lag"`
 	LagUnknown   bool             `json:"lag_unknown,omitzero"`
@@ -164,7 +168,7 @@ type Standby struct {
 	AgeSeconds float64 `json:"age_seconds,omitzero"`
 }
 
-// HotKey is as in Health.
+// HotKey is as in Health. In a Status, all keys are spelled as a query takes them.
 type HotKey struct {
 	Topic string  `json:"topic"`
 	Key   string  `json:"key"`
@@ -260,6 +264,10 @@ type Node struct {
 	Short    string `json:"short,omitzero"`    // the declared name of a repartition topic
 	Plumbing bool   `json:"plumbing,omitzero"` // it only connects two other nodes
 	Pattern  bool   `json:"pattern,omitzero"`  // Name is an expression that matches topics
+
+	Sorts string `json:"sorts,omitzero"` // the input of a sorting topic
+	// KeyedBy has the inputs of a store's tasks that have its type of key, as HotKey names them.
+	KeyedBy []string `json:"keyed_by,omitzero"`
 }
 
 // Edge connects two nodes, by Node.ID.

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -25,11 +27,11 @@ type drawing struct {
 
 // TopologyOf returns the nodes and edges of a topology.
 func TopologyOf(t *topology.Topology, app string) Topology {
-	g, text := graph.GraphOf(t), t.Describe()
-	sum := sha256.Sum256([]byte(text + t.Fingerprint()))
+	g, description := graph.GraphOf(t), t.Describe()
+	sum := sha256.Sum256([]byte(description + t.Fingerprint()))
 	d := drawing{Topology{ID: hex.EncodeToString(sum[:4])}, app, make(map[any]bool)}
 	stores := make(map[string][]string)
-	for _, m := range described.FindAllStringSubmatch(text, -1) {
+	for _, m := range described.FindAllStringSubmatch(description, -1) {
 		stores[m[1]] = append(stores[m[1]], strings.Split(m[2], ", ")...)
 	}
 	for _, t := range g.Globals {
@@ -63,7 +65,55 @@ func TopologyOf(t *topology.Topology, app string) Topology {
 			}
 		}
 	}
+	d.describeKeys(g)
+	sorting := sortingOf(g, app)
+	for i, n := range d.Nodes {
+		if n.Kind == "topic" {
+			d.Nodes[i].Sorts = sorting[n.Name]
+		}
+	}
 	return d.Topology
+}
+
+// sortingOf returns Status.Sorting.
+func sortingOf(g *graph.Graph, app string) map[string]string {
+	all := make(map[string]string)
+	for _, s := range g.Subs {
+		for _, in := range s.Inputs {
+			if in.Sorts != nil {
+				all[in.Full(app)] = topicName(in.Sorts.Topic, app)
+			}
+		}
+	}
+	return all
+}
+
+// topicName returns the name of a topic, or the expression of a pattern.
+func topicName(t graph.Topic, app string) string {
+	if t.Pattern != nil {
+		return t.Pattern.Expr
+	}
+	return t.Full(app)
+}
+
+// describeKeys sets Node.KeyedBy.
+func (d *drawing) describeKeys(g *graph.Graph) {
+	catalog := text.New(context.Background(), g, d.app) // only its types are used, so it binds no serde
+	for _, s := range g.Subs {
+		for _, decl := range s.Stores {
+			n := &d.Nodes[slices.IndexFunc(d.Nodes, func(n Node) bool { return n.ID == "store:"+decl.Name })]
+			store, err := catalog.Store(decl.Name)
+			if err != nil || !n.Queryable {
+				continue
+			}
+			for _, in := range s.Inputs {
+				topic, _ := catalog.Topic(in.Source().Full(d.app))
+				if topic.Key.Type() == store.Key.Type() {
+					n.KeyedBy = append(n.KeyedBy, topic.Name)
+				}
+			}
+		}
+	}
 }
 
 func (d *drawing) add(prefix string, n Node) (id string) {
@@ -86,10 +136,8 @@ func (d *drawing) node(n *graph.Node, kind string, s *graph.Sub) string {
 }
 
 func (d *drawing) topic(t graph.Topic) string {
-	n := Node{Name: t.Full(d.app), Kind: "topic", Internal: t.Repartition}
-	if t.Pattern != nil {
-		n.Name, n.Pattern = t.Pattern.Expr, true
-	} else if t.Repartition {
+	n := Node{Name: topicName(t, d.app), Kind: "topic", Internal: t.Repartition, Pattern: t.Pattern != nil}
+	if t.Repartition && t.Pattern == nil {
 		n.Short = t.Name
 	}
 	return d.add("topic:", n)

@@ -221,3 +221,29 @@ func TestStatusIsAnsweredIfTheInstanceStopsDuringTheRequest(t *testing.T) {
 		}
 	})
 }
+
+func TestNoTaskRunsWithoutABroker(t *testing.T) {
+	apptest.Run(t, map[string]int32{"in": 2}, func(w *apptest.World) {
+		b := topology.NewUnordered()
+		b.Table("rows", texts("in"), store.FiniteKeys(10))
+		in := start(w, b)
+		w.Send("in", "a=1", "b=1")
+		w.Wait(50 * time.Millisecond) // so that a transaction is open
+		in.Cable.Unplug()
+		defer in.Cable.Plug()
+		var states []string
+		// The worker takes longer to give its tasks up.
+		w.Until(25*time.Second, func() bool {
+			var s overview.Status
+			in.get("status", &s)
+			states = slices.Compact(append(states, s.Tasks[0].State))
+			if !s.LostUnknown {
+				t.Errorf("the totals of drops are said to be known: %+v", s)
+			}
+			return s.Tasks[0].State == "closed"
+		})
+		if h := in.App.Health(); !slices.Equal(states, []string{"running", "closed"}) || len(h.Tasks) > 0 {
+			t.Errorf("the task was %v, and Health has %+v", states, h.Tasks)
+		}
+	})
+}

@@ -137,7 +137,8 @@ func TestKeptRecordIsReplayedOnlyByIDOrReason(t *testing.T) {
 			if l := letters[0]; l.Node != "bill" || l.Source != "orders/0@0" {
 				t.Errorf("the first letter: %+v", l)
 			}
-			if shown := b.page(); len(shown.Letters) != 3 || !strings.HasSuffix(shown.Command, "--reason null_key") {
+			if shown := b.page(); len(shown.Kept) != 3 || len(shown.Letters) != 0 || shown.Command != "" ||
+				!strings.HasSuffix(shown.KeptCommand, "--reason no_row,null_key") {
 				t.Errorf("the page: %+v", shown)
 			}
 			b.ok("status").says("dlq list --reason no_row")
@@ -291,7 +292,7 @@ func TestKeptRecordOfAnErasedKeyIsNeitherShownNorReplayed(t *testing.T) {
 			b.send("orders", "ann", "oil")
 			b.lists("jam no_row dropped", "oil no_row dropped")
 			b.ok("dlq", "replay", id, "--execute").says("sent: 0.", "keys were erased").lacks("tea")
-			if shown := b.page(); len(shown.Letters) != 2 {
+			if shown := b.page(); len(shown.Kept) != 2 {
 				t.Errorf("the page: %+v", shown)
 			}
 		})

@@ -30,8 +30,8 @@ lists, timers and versioned stores have no selection, and only the newest versio
 
 ` + aboutChangelogReads
 
-const aboutStateTop = `Prints the hottest keys, and the largest entries and keys. A key is shown as "state get" takes it,
-unless it is cut and ends with "…". There are three kinds of lines:
+const aboutStateTop = `Prints the hottest keys, and the largest entries and keys. A key is shown as "state get" takes
+it, unless it is cut and ends with "…". There are three kinds of lines:
 
   hot    a key with many records, and its share of its task's records in the last two minutes
   large  a single large entry

@@ -51,7 +51,9 @@ Rates cover the last 5 to 10 seconds. The totals of rate and lag include reparti
 bottlenecks and the operators that wait for event time need package cli in the instances.
 
 In the table of tasks, COMMITTED is empty without lag, and WAITING is empty while a task can take
-records.
+records. RESTORE FORECAST is the time to restore a task into an empty directory. It is a guess until
+the instance has measured a restore of such stores. A task is stalled while no broker answers its
+instance, and closed once that has lost its place in the group.
 
 Totals of dropped records are shown until seven days after the last drop. They leave out drops that
 lose nothing, such as duplicates. They survive restarts, but not a reset or a restored savepoint.
@@ -209,6 +211,7 @@ func (v *statusVerb) show(s *overview.Status) error {
 		v.showCopies(s)
 		v.showSinks(s)
 		v.showHeld(s)
+		v.showSorting(s)
 		v.showPending(s)
 	})
 }
@@ -358,6 +361,32 @@ func (v *statusVerb) showHeld(s *overview.Status) {
 		table.Row(r.task, s.Label(r.Node), r.Time, behind, r.By)
 	}
 	table.End()
+}
+
+// showSorting explains the sorting topics that the tables may name. Users know only the inputs.
+func (v *statusVerb) showSorting(s *overview.Status) {
+	if v.Out.Format != output.Text {
+		return
+	}
+	gap := "\n"
+	for _, topic := range slices.Sorted(maps.Keys(s.Sorting)) {
+		var lag int64
+		isNamed := false
+		for _, t := range s.Tasks {
+			isNamed = isNamed || strings.Contains(t.Waiting, topic) ||
+				slices.ContainsFunc(t.Held, func(c overview.HeldClock) bool { return strings.Contains(c.By, topic) })
+			for _, in := range t.Inputs {
+				if in.Topic == topic {
+					lag += in.Lag
+				}
+			}
+		}
+		if lag > 0 || isNamed {
+			v.Out.Say("%sInput %s is sorted by event time in topic %s. The records that wait there count as lag: %v.",
+				gap, shell.Line(s.Sorting[topic]), topic, v.lag(lag, s.LagUnknown))
+			gap = ""
+		}
+	}
 }
 
 // showPending says why results may be missing although there is no lag.

@@ -6,11 +6,12 @@ import { useRoute } from "./route";
 import { usePoll } from "./server";
 import { Card, Empty } from "./ui/parts";
 import { views } from "./views";
-import { instanceName } from "./views/common";
+import { instanceName, Missing } from "./views/common";
 
 export function App({ actions }: { actions: Actions }) {
   const route = useRoute();
-  const view = views.find(({ path }) => path === route.view) ?? views[0]!;
+  const named = views.find(({ path }) => path === route.view);
+  const view = named ?? views[0]!;
   const polled = usePoll<Status>("status", 2);
   const { data: status, failure } = polled;
   useEffect(() => {
@@ -31,6 +32,7 @@ export function App({ actions }: { actions: Actions }) {
     <>
       <Header status={status} polled={polled} view={view} actions={actions} />
       <main tabIndex={-1} class={failure && "stale"}>
+        {!named && <Missing what="view" name={route.view} />}
         <Content status={status} view={view} />
       </main>
       <footer class="bottom">

@@ -29,29 +29,31 @@ export function Header({ status, polled, view, actions }: Props & { view: { titl
       <button class="skip" onClick={() => document.querySelector("main")?.focus()}>
         Skip to content
       </button>
-      <div class="bar">
-        <img src="icon.svg" alt="kolk" width="24" height="24" />
-        <h1>{status.application}</h1>
-        <span role="status">
-          <Badge tone={tone ?? toneOf(state)}>{state}</Badge>
-        </span>
-        {problems > 0 && <a href={link("")}>{plural(problems, "problem")}</a>}
-        <div class="tools">
-          <span class="muted">Updated {clock(polled.at!)}</span>
-          <button onClick={actions.toggleFrozen}>{frozen ? "Unfreeze" : "Freeze"}</button>
-          <button onClick={actions.toggleTheme} aria-label={theme === "dark" ? "Light theme" : "Dark theme"}>
-            {theme === "dark" ? "Light" : "Dark"}
-          </button>
-          {signedIn() && <button onClick={actions.signOut}>Sign out</button>}
+      <div class="menu">
+        <div class="bar">
+          <img src="icon.svg" alt="kolk" width="24" height="24" />
+          <h1>{status.application}</h1>
+          <span role="status">
+            <Badge tone={tone ?? toneOf(state)}>{state}</Badge>
+          </span>
+          {problems > 0 && <a href={link("")}>{plural(problems, "problem")}</a>}
+          <div class="tools">
+            <span class="muted">Updated {clock(polled.at!)}</span>
+            <button onClick={actions.toggleFrozen}>{frozen ? "Unfreeze" : "Freeze"}</button>
+            <button onClick={actions.toggleTheme} aria-label={theme === "dark" ? "Light theme" : "Dark theme"}>
+              {theme === "dark" ? "Light" : "Dark"}
+            </button>
+            {signedIn() && <button onClick={actions.signOut}>Sign out</button>}
+          </div>
         </div>
+        <nav aria-label="Views">
+          {views.map((each) => (
+            <a href={link(each.path)} aria-current={each === view ? "page" : undefined}>
+              {each.title}
+            </a>
+          ))}
+        </nav>
       </div>
-      <nav aria-label="Views">
-        {views.map((each) => (
-          <a href={link(each.path)} aria-current={each === view ? "page" : undefined}>
-            {each.title}
-          </a>
-        ))}
-      </nav>
       {frozen && (
         <p class="banner busy" role="status">
           <b>Frozen at {clock(polled.at!)}.</b> This stops only the page's updates.

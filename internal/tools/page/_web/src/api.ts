@@ -17,6 +17,9 @@ export interface Status {
   stores: Array<Store>;
   nodes: Record<string, NodeStats>;
   pending?: Array<Pending>;
+  lost?: Record<string, Lost>;
+  lost_unknown?: boolean;
+  sorting?: Record<string, string>;
 }
 
 export interface History {
@@ -39,8 +42,10 @@ export interface Topology {
 
 export interface DeadLetters {
   topics: Array<string>;
-  command: string;
   letters: Array<Letter>;
+  kept: Array<Letter>;
+  command?: string;
+  kept_command?: string;
   hidden?: string;
 }
 
@@ -159,6 +164,11 @@ export interface Pending {
   tasks?: number;
 }
 
+export interface Lost {
+  records: number;
+  last: string;
+}
+
 export interface Node {
   id: string;
   name: string;
@@ -174,6 +184,8 @@ export interface Node {
   short?: string;
   plumbing?: boolean;
   pattern?: boolean;
+  sorts?: string;
+  keyed_by?: Array<string>;
 }
 
 export interface Edge {
@@ -256,11 +268,6 @@ export interface LargeEntry {
   store: string;
   key: string;
   bytes: number;
-}
-
-export interface Lost {
-  records: number;
-  last: string;
 }
 
 export interface LargeKey {

@@ -35,15 +35,22 @@ export interface Result {
   stale?: string;
   /** A range can fail after its first entries. */
   error?: string;
+  /** The same query may succeed later. */
+  isOutage?: boolean;
 }
+
+/** The reasons with which a range that has begun with status 200 ends in an outage. */
+const outages = ["restoring", "moved", "busy", "unreachable", "timeout"];
 
 export async function readResult(response: Response): Promise<Result> {
   const text = await response.text();
   const result: Result = { entries: [], stale: response.headers.get("Kolk-Stale") ?? undefined };
+  if (response.status > 501) result.isOutage = true;
   if (!response.headers.get("Content-Type")?.includes("json")) {
     return { ...result, error: `status ${response.status}: ${text.slice(0, 300)}` };
   }
   for (const line of text.split("\n").filter(Boolean).map(members)) {
+    if (outages.includes(unquoted(line.reason))) result.isOutage = true;
     if (line.error) result.error = unquoted(line.error);
     else if (line.stale) result.stale = unquoted(line.stale);
     else if (line.more) [result.more, result.cursor] = [true, unquoted(line.cursor)];

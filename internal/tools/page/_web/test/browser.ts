@@ -16,6 +16,7 @@ export const views = [
   "Records",
 ];
 export const desktop = { width: 1360, height: 860 };
+export const phone = { width: 390, height: 740 };
 const patience = 60_000;
 
 export const browser = await chromium.launch({ executablePath: process.env.CHROMIUM });
@@ -61,6 +62,13 @@ export const says = (where: Locator, ...all: (string | RegExp)[]) =>
     const text = await words(where);
     for (const want of all)
       assert.ok(typeof want === "string" ? text.includes(want) : want.test(text), `no ${want} in: ${text}`);
+  });
+
+/** Whether the middle of an element is on the screen, and nothing covers it. */
+export const isInSight = (where: Locator) =>
+  where.evaluate((element) => {
+    const { x, y, width, height } = element.getBoundingClientRect();
+    return element.contains(document.elementFromPoint(x + width / 2, y + height / 2));
   });
 
 export const card = (page: Page, title: string) =>

@@ -74,7 +74,7 @@ long("a healthy application needs no attention", async () => {
   await says(main, "Nothing needs attention", "6 of 6 standbys warm", /Throughput [1-9]/);
   await audit(page, "Healthy");
   await show(page, "Dead letters");
-  await says(main, "There are no dead letters.");
+  await says(main, "There are no recent dead letters.");
 });
 
 test("a query keeps a hostile key as text and an int64 exact, also in the copied command", async () => {
@@ -106,7 +106,7 @@ test("a record that fails shows with its remedy and its dead letter", async () =
   await show(page, "Overview");
   await says(attention, "price", "What to do:", /shop dlq list/);
   assert.match(await shop.paste(await words(attention.getByText("shop dlq list"))), /refunds have no price/);
-  await attention.getByText("Show dropped records").click();
+  await attention.getByText("Show dropped records").first().click();
   await says(card(page, "Dead letters"), "refunds have no price", markup, "shop dlq replay");
   assert.equal(await main.locator("img").count(), 0);
 });
@@ -164,7 +164,7 @@ long("the keyboard reaches a node, and updates leave the focus there", async () 
   }
   await enter(/^Topology$/);
   await enter(/^price.*failed$/);
-  await says(card(page, "price"), "Dead letters 1", "Counts restart when a task moves.", /Declared at \S+\.go:\d+/);
+  await says(card(page, "price"), "Dead letters 1", "Counts restart when a task moves", /Declared at \S+\.go:\d+/);
   const before = await words(header);
   await eventually(async () => assert.notEqual(await words(header), before));
   assert.match(await focused(), /^price/);
@@ -215,7 +215,7 @@ test("a killed instance is named, and its own page says that it is stale", async
 
 long("the others restore its tasks", async () => {
   try {
-    await says(card(page, "Restores"), /totals \d+% [1-9]/, "stalled for");
+    await says(card(page, "Restores"), /(totals|seen) \d+% [1-9]/, "stalled for");
     await says(main, /Tasks running [0-5] of 6/);
     await audit(page, "Restoring");
   } finally {

@@ -121,9 +121,7 @@ function application(topology: Topology, tasks: number) {
     commit_seconds: wave(0.02),
     entries: Object.fromEntries(stores.map(({ name, entries }) => [name, wave(entries)])),
   };
-  return new Map(
-    Object.entries({ status, history, topology, "dead-letters": { topics: [], command: "", letters: [] } }),
-  );
+  return new Map(Object.entries({ status, history, topology, "dead-letters": { topics: [], letters: [], kept: [] } }));
 }
 
 let routes = application(topologyOf(300, 20), 500);
@@ -152,6 +150,47 @@ test("among 500 tasks, the broken, the slowest and a named one are each a step a
   await rows.getByText("12_17").click();
   await says(card(page, "Task 12_17"), "Lag 317,000", "On disk", "Restore forecast 32 s (guess)");
   await audit(page, "Task");
+});
+
+test("the focus stays with its row when the order changes, also below the limit", async () => {
+  const { tasks } = routes.get("status") as Status;
+  await page.goto(`http://${host}/proxy/kolk/#/tasks?tasks=-Rate`);
+  const rows = card(page, "Tasks").locator("tbody tr");
+  await rows.getByText("0_2", { exact: true }).focus();
+  for (const [rate, place] of [
+    [5000, 0],
+    [999.5, 50],
+    [1000, 2],
+  ] as const) {
+    tasks[2]!.rate = rate;
+    await says(rows.nth(place), /^0_2 /);
+    assert.equal(await words(page.locator(":focus")), "0_2");
+  }
+});
+
+test("Escape closes the details of a task or node, and the node keeps the focus", async () => {
+  await page.keyboard.press("Enter");
+  await card(page, "Task 0_2").waitFor();
+  await page.keyboard.press("Escape");
+  await card(page, "Tasks").waitFor();
+  await page.goto(`http://${host}/proxy/kolk/#/topology?node=node:step-1`);
+  await card(page, "step-1").getByRole("link").first().focus();
+  await page.keyboard.press("Escape");
+  await card(page, "step-1").waitFor({ state: "hidden" });
+  assert.match((await page.locator(":focus").textContent())!, /^step-1step-1 /);
+});
+
+test("a link to something that is not there says so", async () => {
+  for (const [path, want] of Object.entries({
+    "tasks?task=99_0": "task 99_0",
+    "tasks?instance=i99": "instance i99",
+    "topology?node=node:gone": "node gone",
+    "<b>": "view %3Cb%3E",
+  })) {
+    await page.goto(`http://${host}/proxy/kolk/#/${path}`);
+    await says(page.getByRole("alert"), `there is no ${want}.`);
+  }
+  await audit(page, "Not found");
 });
 
 test("the largest key of all tasks comes first", async () => {

@@ -22,6 +22,8 @@ export interface Instance {
   url: string;
   log: string;
   process: ChildProcess;
+  /** The settings with which another process gets its address and its disk. */
+  place: Record<string, string>;
 }
 
 const topics = ["events", "plans", "totals", "hourly", "dead", "reminders", "risks", "spending", "leaders"];
@@ -48,7 +50,7 @@ export class Shop {
     process.on("exit", () => this.close());
   }
 
-  /** Starts an instance with an empty disk. Its log is in build/. */
+  /** Starts an instance, by default with an empty disk. Its log is in build/. */
   async start(settings: Record<string, string> = {}): Promise<Instance> {
     const [brokers] = await this.address;
     const { server, host } = await listen();
@@ -71,7 +73,8 @@ export class Shop {
     const file = openSync(log, "w");
     const child = spawn(`build/${this.program}`, { env, stdio: ["ignore", file, file] });
     this.processes.push(child);
-    return { name: host, url: `http://${host}`, log, process: child };
+    const { KOLK_HTTP_LISTEN: name, KOLK_STATE_DIR } = env;
+    return { name, url: `http://${name}`, log, process: child, place: { KOLK_HTTP_LISTEN: name, KOLK_STATE_DIR } };
   }
 
   /** Runs a command as an operator would paste it into a shell, and returns its output. */
@@ -81,8 +84,8 @@ export class Shop {
     return (await promisify(execFile)("sh", ["-c", command], { env })).stdout;
   }
 
-  enrol(customer: string) {
-    this.order({ Topic: "plans", Key: customer, Value: "basic", Time: Date.now() - 3_600_000 });
+  enrol(customer: string, plan = "basic") {
+    this.order({ Topic: "plans", Key: customer, Value: plan, Time: Date.now() - 3_600_000 });
   }
 
   /** An event with negative cents fails. */
@@ -104,6 +107,11 @@ export class Shop {
   freezeBroker() {
     clearInterval(this.traffic);
     this.broker.kill("SIGSTOP");
+  }
+
+  killBroker() {
+    clearInterval(this.traffic);
+    this.broker.kill("SIGKILL");
   }
 
   close() {

@@ -69,7 +69,7 @@ test("a join that drops is marked, and has one name in picture, notice and log",
   await says(card(page, "join-plans"), "found no row", "Kind join", "no_row: 900", /In metrics KSTREAM-JOIN-\d+/);
   await audit(page, "Dropping node");
   await show(page, "Overview");
-  await says(page.locator("main"), "operator join-plans (main.go:", "since the tasks opened 900");
+  await says(page.locator("main"), "operator join-plans (main.go:", "Failed or dropped 900");
   assert.match(readFileSync(log, "utf8"), /operator join-plans/);
   assert.doesNotMatch(readFileSync(log, "utf8"), /KSTREAM/);
 });
@@ -78,7 +78,7 @@ test("an outage marks its node and the header until it ends", async () => {
   shop.setOutage(true);
   await says(card(page, "Needs attention"), "calls of score", "answers 503");
   await page.locator("header.top.bad").waitFor();
-  await says(card(page, "Lag"), /running tasks [1-9]\d\d|K$/);
+  await says(card(page, "Lag"), /waiting [1-9]\d\d|K$/);
   await audit(page, "Outage overview");
   await show(page, "Topology");
   await marks(".node.bad", "score");

@@ -1,9 +1,10 @@
 import type { Node, Status, Topology } from "../api";
 import { atLeast, byReason, bytes, compact, count, duration, eventTime, prose, sum, rate, visible } from "../format";
 import { link, route, setParam } from "../route";
+import { useEscape } from "../ui/focus";
 import { Card, Facts, matcher } from "../ui/parts";
 import { Table } from "../ui/Table";
-import { countsRestart, State } from "../views/common";
+import { countsRestart, lostIn, State } from "../views/common";
 import { kindOf, label } from "./label";
 
 type Props = { status: Status; topology: Topology };
@@ -47,7 +48,13 @@ export function Details({ status, topology, node }: Props & { node: Node }) {
   const store = storeOf(status, node);
   const held = heldOf(status, node);
   const isSink = node.kind === "database";
-  const hasCounts = stats && Boolean(stats.retries || stats.dead_letters || byReason(stats.dropped));
+  // Kafka has the totals only by task, so they may be of any node of the sub-topology.
+  const lost = stats && !isSink && byReason(lostIn(status.tasks.filter((task) => task.sub === node.sub)));
+  function close() {
+    document.querySelector<SVGElement>(".node[aria-current]")?.focus({ preventScroll: true });
+    setParam("node", "");
+  }
+  useEscape(close);
   const inputs = status.tasks.flatMap((task) => task.inputs).filter(({ topic }) => `topic:${topic}` === node.id);
   function neighbours(here: "from" | "to", there: "from" | "to") {
     const ids = new Set(topology.edges.filter((edge) => edge[here] === node.id).map((edge) => edge[there]));
@@ -56,7 +63,7 @@ export function Details({ status, topology, node }: Props & { node: Node }) {
       nodes.length > 0 && (
         <ul>
           {nodes.map((each) => (
-            <li>
+            <li key={each.id}>
               <a href={nodeLink(each)}>{label(each)}</a> {each.kind === "store" && <span class="muted">store</span>}
             </li>
           ))}
@@ -65,7 +72,7 @@ export function Details({ status, topology, node }: Props & { node: Node }) {
     );
   }
   return (
-    <Card title={node.alias ?? node.name} tools={<button onClick={() => setParam("node", "")}>Close</button>}>
+    <Card title={node.alias ?? node.name} tools={<button onClick={close}>Close</button>}>
       <div class="body">
         {problemsOf(status, node).map((item) => (
           <div>
@@ -81,6 +88,7 @@ export function Details({ status, topology, node }: Props & { node: Node }) {
         <Facts
           facts={{
             Kind: `${node.store_kind ?? ""} ${kindOf(node)}`,
+            Sorts: node.sorts && `${node.sorts}, by event time`,
             "Declared at": node.place && <code>{node.place}</code>,
             "In metrics": node.alias && <code>{node.name}</code>,
             Rate: stats && rate(stats.rate),
@@ -89,7 +97,7 @@ export function Details({ status, topology, node }: Props & { node: Node }) {
             Watermark: stats?.watermark && eventTime(stats.watermark),
             "Clock behind": held?.behind_seconds && duration(held.behind_seconds),
             "Held back by": held && visible(held.by),
-            Dropped: stats && byReason(stats.dropped),
+            "Dropped since the tasks opened": stats && !isSink && (byReason(stats.dropped) || "none"),
             "Dead letters": stats?.dead_letters && <a href={link("dead-letters")}>{count(stats.dead_letters)}</a>,
             Lag: isSink
               ? stats && atLeast(stats.lag ?? 0, stats.lag_unknown || status.lag_unknown)
@@ -103,7 +111,8 @@ export function Details({ status, topology, node }: Props & { node: Node }) {
             Retention: node.retention_seconds && duration(node.retention_seconds),
           }}
         />
-        {hasCounts && <p class="muted">{countsRestart}</p>}
+        {stats && <p class="muted">{countsRestart}</p>}
+        {lost && <Facts facts={{ "Dropped in all, in its sub-topology": <a href={link("dead-letters")}>{lost}</a> }} />}
         <Facts facts={{ Upstream: neighbours("to", "from"), Downstream: neighbours("from", "to") }} />
         {node.kind === "topic" && (
           <a href={link("records", node.pattern ? {} : { topic: node.name })}>Latest records</a>
@@ -129,6 +138,7 @@ export function NodeList({ status, topology }: Props) {
     <Card title={searching ? "Found" : "Busiest nodes"}>
       <Table
         name="nodes"
+        id={(node) => node.id}
         rows={rows}
         limit={10}
         empty={searching ? "Nothing matches." : "No node is busy."}

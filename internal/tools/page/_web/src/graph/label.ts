@@ -8,6 +8,7 @@ export function label(node: Node) {
 
 /** Tells apart a topic, an operator and a store of the same name. */
 export function kindOf(node: Node) {
+  if (node.sorts) return "sorting topic";
   if (node.kind === "topic" && node.internal) return "repartition topic";
   return node.kind === "operator" ? (node.operator ?? node.kind) : node.kind;
 }

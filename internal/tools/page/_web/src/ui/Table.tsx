@@ -1,7 +1,8 @@
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { count, natural, unknown } from "../format";
 import { route, setParam } from "../route";
+import { useKeptFocus } from "./focus";
 import { Empty } from "./parts";
 
 type Value = string | number | null | undefined;
@@ -33,13 +34,17 @@ interface Props<Row> {
   /** Names the table for screen readers, and its order in the URL. */
   name: string;
   rows: Row[];
+  /** Tells a row from the others, so that it keeps its focus and its open details when the order changes. */
+  id: (row: Row) => string | unknown[];
   columns: Column<Row>[];
   empty?: string;
   limit?: number;
 }
 
-export function Table<Row>({ name, rows, columns, empty, limit = 50 }: Props<Row>) {
+export function Table<Row>({ name, rows, id, columns, empty, limit = 50 }: Props<Row>) {
   const [all, setAll] = useState(false);
+  const body = useRef<HTMLTableSectionElement>(null);
+  useKeptFocus();
   if (!rows.length) return <Empty>{empty}</Empty>;
 
   const order = route().params[name] ?? "";
@@ -47,7 +52,10 @@ export function Table<Row>({ name, rows, columns, empty, limit = 50 }: Props<Row
   const by = columns.find((column) => column.title === order.replace(/^-/, ""));
   const value = by?.value;
   const sorted = value ? rows.toSorted((a, b) => compare(value(a), value(b)) * (descending ? -1 : 1)) : rows;
-  const shown = all ? sorted : sorted.slice(0, limit);
+  const keyOf = (row: Row) => JSON.stringify(id(row));
+  // The row with the focus stays, even if it falls below the limit.
+  const focused = body.current?.querySelector<HTMLElement>("tr:focus-within")?.dataset.key;
+  const shown = sorted.filter((row, i) => all || i < limit || (focused && keyOf(row) === focused));
   function sort(column: Column<Row>) {
     const down = column === by ? !descending : column.format;
     setParam(name, (down ? "-" : "") + column.title);
@@ -68,9 +76,9 @@ export function Table<Row>({ name, rows, columns, empty, limit = 50 }: Props<Row
               ))}
             </tr>
           </thead>
-          <tbody>
+          <tbody ref={body}>
             {shown.map((row) => (
-              <tr>
+              <tr key={keyOf(row)} data-key={keyOf(row)}>
                 {columns.map((column) => (
                   <td class={classOf(column)}>{content(column, row)}</td>
                 ))}

@@ -3,6 +3,7 @@ import type { Attention as Item, Status } from "../api";
 import { plural, prose, visible } from "../format";
 import { link } from "../route";
 import { Command } from "../ui/Command";
+import { useKeptFocus } from "../ui/focus";
 import { Badge, Card } from "../ui/parts";
 import { State, toneOf } from "./common";
 
@@ -10,6 +11,7 @@ const limit = 6;
 
 export function Attention({ status: { attention, state, tasks } }: { status: Status }) {
   const [all, setAll] = useState(false);
+  useKeptFocus();
   if (!attention.length) {
     const note =
       state === "running" ? <Badge tone="good">{plural(tasks.length, "task")} running</Badge> : <State state={state} />;
@@ -19,7 +21,7 @@ export function Attention({ status: { attention, state, tasks } }: { status: Sta
     <Card title="Needs attention" note="worst first">
       <ul>
         {attention.slice(0, all ? undefined : limit).map((item) => (
-          <Problem key={item.kind + item.subject} item={item} />
+          <Problem key={item.kind + item.subject.replace(/ \(and \d+ more\)$/, "")} item={item} />
         ))}
       </ul>
       {attention.length > limit && (
@@ -56,7 +58,7 @@ function Problem({ item }: { item: Item }) {
 
 function details({ kind, store, node, tasks, instances }: Item) {
   if (kind === "hot-key") return ["hot keys", link("hot-keys")];
-  if (kind === "records") return ["dropped records", link("dead-letters")];
+  if (kind === "records" || kind === "lost-records") return ["dropped records", link("dead-letters")];
   if (node) return ["node", link("topology", { node: `node:${node}` })];
   if (tasks.length === 1) return ["task", link("tasks", { task: tasks[0]! })];
   if (store) return ["store", link("stores", { find: store })];

@@ -15,6 +15,7 @@ export function Copies({ status, tasks }: { status: Status; tasks: Task[] }) {
     <Card title="Copies from peers" note="after a copy, only the tail of the changelog is read">
       <Table<Row>
         name="copies"
+        id={(r) => [r.task, r.instance]}
         rows={rows}
         limit={10}
         columns={[

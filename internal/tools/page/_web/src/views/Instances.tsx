@@ -9,6 +9,7 @@ export const Instances = ({ status }: { status: Status }) => (
   <Card title="Instances">
     <Table<Instance>
       name="instances"
+      id={(i) => i.id}
       rows={status.instances}
       limit={10}
       empty="The group has no members."

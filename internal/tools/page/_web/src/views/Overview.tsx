@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
-import type { Status } from "../api";
-import { atLeast, bytes, compact, count, duration, rate, sum } from "../format";
+import type { Status, Task } from "../api";
+import { atLeast, bytes, compact, count, duration, rate, sum, unknown } from "../format";
 import { link } from "../route";
 import { Attention } from "./Attention";
 import { incomplete, runs, type ViewProps } from "./common";
@@ -33,14 +33,14 @@ const Tile = (props: { title: string; value: string; href: string; children: Com
 
 function Tiles({ status }: { status: Status }) {
   const { tasks, stores } = status;
-  const nodes = Object.values(status.nodes);
   const standbys = tasks.flatMap((task) => task.standbys);
   const running = tasks.filter(runs).length;
+  const size = sum(stores, (store) => store.bytes);
   const warm = standbys.filter(({ state }) => state === "warm").length;
   const gap = incomplete(status);
   return (
     <div class="tiles">
-      <Tile title="Throughput" value={rate(status.rate)} href={link("topology")}>
+      <Tile title="Throughput" value={atLeast(status.rate, Boolean(gap), rate)} href={link("topology")}>
         {gap ?? "records, in all tasks"}
       </Tile>
       <Tile
@@ -60,16 +60,40 @@ function Tiles({ status }: { status: Status }) {
       <Tile title="Tasks running" value={`${count(running)} of ${count(tasks.length)}`} href={link("tasks")}>
         {standbys.length ? `${warm} of ${standbys.length} standbys warm` : "no standbys"}
       </Tile>
-      <Tile title="State" value={bytes(sum(stores, (store) => store.bytes))} href={link("stores")}>
+      <Tile title="State" value={atLeast(size, Boolean(gap), bytes)} href={link("stores")}>
         {gap ?? `${compact(sum(stores, (store) => store.entries))} entries`}
       </Tile>
-      <Tile
-        title="Failed or dropped, since the tasks opened"
-        value={compact(sum(nodes, (node) => Math.max(node.lost ?? 0, node.recent_failures)))}
-        href={link("dead-letters")}
-      >
-        {gap ?? `${compact(sum(nodes, (node) => node.recent_failures))} failed in ten minutes`}
-      </Tile>
+      <RestoreTile status={status} />
+      <LostTile status={status} />
     </div>
+  );
+}
+
+function RestoreTile({ status }: { status: Status }) {
+  const seconds = (task?: Task) => task?.restore_forecast_seconds ?? 0;
+  const [slowest] = status.tasks.filter(seconds).sort((a, b) => seconds(b) - seconds(a));
+  const gap = incomplete(status);
+  const note = `of the slowest task, to an empty disk${slowest?.restore_speed_measured ? "" : "; a guess"}`;
+  const isIdle = !slowest && !gap && status.tasks.length > 0;
+  return (
+    <Tile
+      title="Restore forecast"
+      value={slowest || isIdle ? duration(Math.ceil(seconds(slowest))) : unknown}
+      href={link("tasks", { tasks: "-Restore forecast" })}
+    >
+      {gap ?? (slowest ? note : "no task has state")}
+    </Tile>
+  );
+}
+
+function LostTile({ status }: { status: Status }) {
+  const totals = Object.values(status.lost ?? {});
+  const last = Math.max(...totals.map((total) => Date.parse(total.last)));
+  const age = duration(Math.max(1, Math.round((Date.parse(status.at) - last) / 1000)));
+  const records = sum(totals, (total) => total.records);
+  return (
+    <Tile title="Failed or dropped" value={atLeast(records, status.lost_unknown, compact)} href={link("dead-letters")}>
+      {status.lost_unknown ? "not known for all tasks" : records ? `in all, the last ${age} ago` : "records, in all"}
+    </Tile>
   );
 }

@@ -16,10 +16,10 @@ export const RatePlot = ({ history: h }: { history: History }) => (
 export const LagPlot = ({ history: h }: { history: History }) => (
   <Plot
     title="Lag"
-    note="records that wait for running tasks"
+    note="records that wait; the most seen in each 5 s"
     times={h.times}
     format={compact}
-    lines={[{ name: "running tasks", values: h.lag }]}
+    lines={[{ name: "waiting", values: h.lag }]}
   />
 );
 

@@ -2,7 +2,7 @@ import { useLayoutEffect, useState } from "preact/hooks";
 import type { Node } from "../api";
 import { link, route, type Params } from "../route";
 import { Card, Empty } from "../ui/parts";
-import { Pending, type ViewProps } from "./common";
+import { Missing, Pending, type ViewProps } from "./common";
 import { QueryResult } from "./QueryResult";
 
 const time = "2026-01-31T12:00:00Z";
@@ -20,6 +20,10 @@ function modesOf(store: Node): Record<string, (typeof key)[]> {
       return { key: [key, ...range("time", time)], range: range("time", time) };
     case "versioned":
       return { key: [key, { name: "at", label: "As of", hint: time }] };
+    case "map":
+    case "list":
+    case "timers":
+      return { key: [key], all: [] };
     default:
       return { key: [key], prefix: [{ name: "prefix", label: "Prefix", hint: "" }], range: range("key", "optional") };
   }
@@ -37,16 +41,18 @@ export function Query({ topology }: ViewProps) {
     );
 
   const { store, by, ...query } = route().params;
+  const isMissing = store && !stores.some(({ name }) => name === store);
   function run(params: Params) {
     location.assign(link("query", params));
     setRuns(runs + 1);
   }
   return (
     <>
+      {isMissing && <Missing what="queryable store" name={store} />}
       <Card title="Query" note="committed state, from whichever instance has it">
         <Form stores={stores} run={run} />
       </Card>
-      {store && by && <QueryResult key={`${location.hash} ${runs}`} store={store} query={query} />}
+      {store && by && !isMissing && <QueryResult key={`${location.hash} ${runs}`} store={store} query={query} />}
     </>
   );
 }
@@ -67,7 +73,7 @@ function Form({ stores, run }: { stores: Node[]; run: (params: Params) => void }
     for (const name of [...fields.map((field) => field.name), "max_stale"]) {
       if (draft[name] || name === "key") params[name] = draft[name] ?? ""; // a key may be empty
     }
-    if (by !== "key" && "prefix" in modesOf(store)) params.cursor = "";
+    if (by === "all" || (by !== "key" && "prefix" in modesOf(store))) params.cursor = "";
     run(params);
   }
   return (

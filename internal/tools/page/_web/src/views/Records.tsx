@@ -51,6 +51,7 @@ function Latest({ topic }: { topic: string }) {
     <Card title="Latest records" note={`of ${topic}, read at ${clock(polled.at!)}`}>
       <Table
         name="records"
+        id={(r) => [r.partition, r.offset]}
         rows={rows}
         empty="No partition has a committed record near its end. Repartition topics are emptied as they are read."
         columns={[

@@ -16,6 +16,7 @@ export function Restores({ status, tasks }: { status: Status; tasks: Task[] }) {
     <Card title="Restores" note="a task takes no records until its stores are restored">
       <Table<Row>
         name="restores"
+        id={(r) => [r.task?.id, r.store, r.partition]}
         rows={rows}
         limit={10}
         columns={[

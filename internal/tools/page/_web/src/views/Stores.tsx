@@ -33,6 +33,7 @@ export function Stores({ status, topology, history: { data: history } }: ViewPro
       >
         <Table<Row>
           name="stores"
+          id={(s) => s.name}
           rows={rows}
           empty={status.stores.length ? "No store matches." : "No task reports a store."}
           columns={[

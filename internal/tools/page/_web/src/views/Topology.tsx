@@ -5,7 +5,7 @@ import { Picture } from "../graph/Picture";
 import { percent } from "../format";
 import { route, setParam } from "../route";
 import { Card, Search } from "../ui/parts";
-import { incomplete, Pending, type ViewProps } from "./common";
+import { incomplete, Missing, Pending, type ViewProps } from "./common";
 
 export function Topology({ status, topology: polled }: ViewProps) {
   const [zoom, setZoom] = useState(1);
@@ -17,7 +17,7 @@ export function Topology({ status, topology: polled }: ViewProps) {
   }, [chosen?.id]);
   if (!topology) return <Pending title="Topology" polled={polled} />;
 
-  const { find, all } = route().params;
+  const { find, all, node: named } = route().params;
   const kept = topology.nodes.filter((node) => all || node === chosen || troubleOf(status, node));
   const list = <NodeList status={status} topology={topology} />;
   const tools = (
@@ -32,22 +32,25 @@ export function Topology({ status, topology: polled }: ViewProps) {
     </>
   );
   return (
-    <div class="topology">
-      <Card title="Topology" note={incomplete(status) ?? "records per second, on all instances"} tools={tools}>
-        <div class="pictures">
-          {layOut(topology, kept).map((layout, i) => (
-            <Picture status={status} topology={topology} layout={layout} index={i} zoom={zoom} />
-          ))}
-        </div>
-      </Card>
-      {chosen || find ? (
-        <div class="side">
-          {chosen && <Details status={status} topology={topology} node={chosen} />}
-          {list}
-        </div>
-      ) : (
-        list
-      )}
-    </div>
+    <>
+      {named && !chosen && <Missing what="node" name={named.replace(/^node:/, "")} />}
+      <div class="topology">
+        <Card title="Topology" note={incomplete(status) ?? "records per second, on all instances"} tools={tools}>
+          <div class="pictures">
+            {layOut(topology, kept).map((layout, i) => (
+              <Picture status={status} topology={topology} layout={layout} index={i} zoom={zoom} />
+            ))}
+          </div>
+        </Card>
+        {chosen || find ? (
+          <div class="side">
+            {chosen && <Details status={status} topology={topology} node={chosen} />}
+            {list}
+          </div>
+        ) : (
+          list
+        )}
+      </div>
+    </>
   );
 }

@@ -1,4 +1,5 @@
 import type { History, Instance, Status, Task, Topology } from "../api";
+import { duration, visible } from "../format";
 import { link } from "../route";
 import type { Polled } from "../server";
 import { Badge, Card, Empty, type Tone } from "../ui/parts";
@@ -13,8 +14,8 @@ export interface ViewProps {
 const states: [Tone, string[]][] = [
   ["good", ["running", "warm", "replayed"]],
   ["busy", ["joining", "restoring", "rebalancing", "stopping", "loading"]],
-  ["warning", ["warning", "paused", "retired", "unknown", "risky"]],
-  ["bad", ["critical", "degraded", "down", "failed", "unreachable", "unowned", "no contact"]],
+  ["warning", ["warning", "paused", "retired", "closed", "unknown", "risky"]],
+  ["bad", ["critical", "degraded", "down", "failed", "stalled", "unreachable", "unowned", "no contact"]],
 ];
 
 export const toneOf = (state: string) => states.find(([, words]) => words.includes(state))?.[0] ?? "quiet";
@@ -23,8 +24,10 @@ export const State = ({ state }: { state: string }) => <Badge tone={toneOf(state
 
 export const answers = (instance: Instance) => instance.detail !== "none";
 
-/** Rates and sizes of a task that does not run are zero in the JSON, but not known. */
 export const runs = (task: Task) => task.state === "running";
+
+/** Rates and sizes of other tasks are zero in the JSON, but not known. */
+export const isMeasured = (task: Task) => runs(task) || task.state === "stalled";
 
 export const instanceName = (status: Status, id?: string) =>
   status.instances.find((each) => each.id === id)?.name ?? id;
@@ -45,11 +48,33 @@ export const taskColumns = (status: Status): Column<{ task: Task }>[] => [
 ];
 
 /** Stands beside counts of drops, dead letters and retries, which must not be taken for totals. */
-export const countsRestart = "Counts restart when a task moves.";
+export const countsRestart = "Counts restart when a task moves, or its instance restarts.";
+
+/** The totals of dropped records in some tasks, by reason. They outlast moves and restarts. */
+export function lostIn(tasks: Task[]) {
+  const totals: Record<string, number> = {};
+  for (const [reason, { records }] of tasks.flatMap((task) => Object.entries(task.lost ?? {})))
+    totals[reason] = (totals[reason] ?? 0) + records;
+  return totals;
+}
+
+/** The time to restore a task into an empty directory. */
+export const forecast = ({ restore_forecast_seconds: seconds, restore_speed_measured: isKnown }: Task) =>
+  seconds ? duration(Math.ceil(seconds)) + (isKnown ? "" : " (guess)") : "";
+
+export const aboutForecast =
+  "The restore forecast is for an empty disk. It is a guess until the instance has measured a restore of such stores.";
+
+/** Says that a link has led to something that is not there. */
+export const Missing = ({ what, name }: { what: string; name: string }) => (
+  <p class="missing warning" role="alert">
+    <Badge tone="warning">Not found:</Badge> there is no {what} <code class="data">{visible(name)}</code>.
+  </p>
+);
 
 /** Says that sums lack the tasks that do not run. */
 export function incomplete({ tasks }: Status) {
-  const missing = tasks.filter((task) => !runs(task)).length;
+  const missing = tasks.filter((task) => !isMeasured(task)).length;
   return missing ? (
     <Badge tone="warning">
       without {missing} of {tasks.length} tasks
