@@ -111,7 +111,7 @@ measuring: ## the tests of the measuring and judging tools, and of the test serv
 parity: ## Kafka Streams' test vectors, passed/total by family (KOLK_PARITY=dir: other vectors)
 	@cd integration && go run ./cmd/parity
 
-simulate: ## random applications and faults in virtual time: HISTORIES=5000 of each KIND (faults, commands, repeats), with new seeds or from SEED=n; HISTORY=name runs one; KAFKA_HISTORIES=50 on a real broker (ARGS: see CONTRIBUTING.md)
+simulate: ## random applications and faults in virtual time: HISTORIES=5000 of each KIND (faults, commands, repeats, bugs), with new seeds or from SEED=n; HISTORY=name runs one; KAFKA_HISTORIES=50 on a real broker (ARGS: see CONTRIBUTING.md)
 ifdef KAFKA_HISTORIES
 	@.ci/tools java javac mvn
 	@cd integration && go test -tags scenarios,simulator -vet=off -count 1 -timeout 0 -v ./simulator $(WHICH) -histories $(KAFKA_HISTORIES) $(ARGS)

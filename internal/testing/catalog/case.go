@@ -81,6 +81,11 @@ type Hooks struct {
 	Inspect func(value int64)
 	// Flaw, unless it is the zero value, makes the build a wrong one.
 	Flaw Flaw
+	// Bug, unless it is the zero value, adds a function, and IsWrong makes that a wrong one.
+	Bug     Bug
+	IsWrong bool
+	// Suffix ends the names of the topics that the build writes.
+	Suffix string
 	// Change, unless it is 0, makes the build another one with the same outputs.
 	Change Change
 	// WithoutOrder builds a strict case with NewUnordered.

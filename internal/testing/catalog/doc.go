@@ -40,6 +40,7 @@
 //	backfills.go         extras that get their history; what a recomputation must repeat
 //	aging.go             cases for repairs; what results are made of; where retention may cut
 //	services.go          cases for repairs with a processor, a quiet table and a long MaxIdle
+//	bugs.go              wrong functions; in what a repaired node must equal one without them
 //	check.go             the verdict
 //	faults.go            cases in which every node is compared, and their verdict
 //	badrecords.go        their bad times, null keys, stragglers and tombstones

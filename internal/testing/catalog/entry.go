@@ -207,10 +207,11 @@ func (c *Case) Build(hooks Hooks) (*topology.Topology, error) {
 		if n.isSource() && n.out == aStream && hooks.Inspect != nil {
 			s.made[i] = s.made[i].(stream).FilterValues(func(v int64) bool { hooks.Inspect(v); return true })
 		}
+		s.made[i] = s.withBug(s.made[i], false)
 		if n.isTapped {
 			s.tap(s.made[i])
 		}
-		s.made[i] = s.withExtras(s.made[i])
+		s.made[i] = s.withExtras(s.withBug(s.made[i], true))
 	}
 	isEvents := func(n *node) bool { return len(n.parents) == 0 && n.out == aStream }
 	if i := slices.IndexFunc(c.nodes, isEvents); i >= 0 && hooks.Change != 0 {

@@ -25,8 +25,10 @@ import (
 const fixedSet = simulator.FixedSet
 
 var (
-	longSet  = map[simulator.Simulation]int{simulator.Faults: 20, simulator.Commands: 60, simulator.Repeats: 10}
-	shortSet = map[simulator.Simulation]int{simulator.Faults: 3, simulator.Commands: 6, simulator.Repeats: 1}
+	longSet = map[simulator.Simulation]int{simulator.Faults: 20, simulator.Commands: 60, simulator.Repeats: 10,
+		simulator.Bugs: 5}
+	shortSet = map[simulator.Simulation]int{simulator.Faults: 3, simulator.Commands: 6, simulator.Repeats: 1,
+		simulator.Bugs: 1}
 )
 
 // agedSet has the histories that the long form adds. They need a repair to keep cut windows (7, 49),
@@ -41,7 +43,7 @@ var agedSet = []string{"5+aged", "7+aged", "11+aged", "16+aged", "19+aged", "49+
 var strictSet = []string{"1+strict", "4+strict", "18+strict", "20+strict", "24+strict"}
 
 var (
-	onlyKind   = flag.String("kind", "", "run only this simulation: faults, commands or repeats")
+	onlyKind   = flag.String("kind", "", "run only this simulation: faults, commands, repeats or bugs")
 	histories  = flag.Int("histories", 0, "how many histories of each simulation to run; 0 means a part of the fixed set")
 	firstSeed  = flag.Uint64("seed", 0, "the first seed of -histories; 0 means a new one")
 	only       = flag.String("history", "", "run only these histories, with commas between them, and tell their stories")
@@ -92,6 +94,12 @@ func TestSimulation(t *testing.T) {
 		}
 		if *histories > 0 {
 			fmt.Print(c.coverage.String())
+		}
+		if kind == simulator.Bugs {
+			fmt.Print(c.coverage.Repairs())
+			if err := c.coverage.Uncorrected(); err != nil {
+				t.Error(err)
+			}
 		}
 		if kind == simulator.Faults && *histories > 0 {
 			report, lacking := c.coverage.Accounts()

@@ -62,6 +62,11 @@ func (h *History) canReadAgain() bool { return !h.Case.Grows() && !h.addsAggrega
 // isConsistent reports whether the moves of a shrunk history still fit its case.
 func (h *History) isConsistent() bool {
 	isLost := func(x catalog.Extra) bool { return x.Kind != catalog.Operator && !h.Case.Admits(x) }
+	if h.Simulation == Bugs {
+		_, _, hasEvent := h.Case.LastEvent()
+		isComparable := !h.Case.IsWatched() || h.Case.IsExact()
+		return h.has(repairMove) && h.Case.AdmitsBug(h.Incident.Bug) && isComparable && (hasEvent || !h.Incident.Replays)
+	}
 	if h.Simulation == Faults {
 		return h.Case.IsExact()
 	}

@@ -35,6 +35,7 @@ type release struct {
 	declaresNew, repartitions bool   // see catalog.Hooks
 	repartitionName           string // likewise
 	reroutes                  int
+	isWrong                   bool // it has the bug of the Incident
 	isAged                    bool // see aging.restart
 	// begunAtPlan is run.begunTopics before plan approved the release; nil if that is not known.
 	begunAtPlan map[string]bool
@@ -66,7 +67,7 @@ func (h *History) addsAggregate() bool {
 }
 
 func (h *History) firstRelease() *release {
-	first := new(release)
+	first := &release{isWrong: h.Simulation == Bugs && !h.Incident.HasStart}
 	for _, m := range h.Moves {
 		if m.Edit.Removes && !m.Edit.Adds {
 			first.extras = append(first.extras, m.Edit.Extra)
@@ -81,6 +82,7 @@ func (s *run) hooks(application string) catalog.Hooks {
 	hooks := catalog.Hooks{Change: s.changeOf(application), WithoutOrder: s.isUnordered.Load(), Extras: now.extras,
 		DeclaresNew: now.declaresNew, Repartitions: now.repartitions, RepartitionName: now.repartitionName,
 		Reroutes: now.reroutes}
+	s.plantBug(&hooks, now.isWrong)
 	if now.isAged {
 		hooks.Inspect = s.failForPoison
 	}

@@ -8,7 +8,8 @@
 // TestSimulation runs many, and shrinks those that fail.
 //
 // Each history belongs to a Simulation. Faults and Repeats have only faults, and short oracles.
-// Commands has all moves, and an oracle that allows for what they have done.
+// Commands has all moves, and an oracle that allows for what they have done. Bugs repairs a wrong
+// function, and its oracle is an application that never had it.
 //
 // A seed does not fix the order of goroutines. So a failure that needs a race may not repeat.
 //
@@ -39,6 +40,7 @@
 //	aging.go, repairs.go     retention and compaction after the verdict; the commands that follow
 //	harm.go                  what those commands may change
 //	services.go              repairs with a processor, a long MaxIdle and traffic; counts by shape
+//	bugs.go, twin.go         a wrong function and its repair; the application that never has it
 //	steps.go                 the next steps that commands name, and which refusals they may meet
 //	copies.go                copies of stores from a peer, which break off at either end
 //	rewrites.go              restores that convert rows, or load them from files

@@ -67,7 +67,7 @@ func (s *run) config(application, name string) kolk.Config {
 		c.OnDecodeError = topology.DeadLetter(lettersTopic)
 	}
 	isAged := s.release.Load().isAged
-	if isAged {
+	if isAged || s.hasFailingBug() {
 		c.OnProcessError = topology.DeadLetter(lettersTopic)
 	}
 	if s.has(correctionMove) || set.Callers || s.has(copyMove) || isAged {

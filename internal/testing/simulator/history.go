@@ -25,7 +25,8 @@ type History struct {
 	Case       *catalog.Case
 	Settings   Settings
 	Moves      []Move
-	Ages       bool // after the verdict, its inputs age, and commands run on them
+	Ages       bool     // after the verdict, its inputs age, and commands run on them
+	Incident   Incident // only in the simulation Bugs
 
 	isLean bool // it gets no backfill, false removal or old offsets by chance, and no long intervals
 }
@@ -79,6 +80,9 @@ func drawWith(seed uint64, forced string) *History {
 	}
 	if forced == string(Repeats) {
 		return drawRepeats(seed)
+	}
+	if forced == string(Bugs) {
+		return drawBugs(seed)
 	}
 	if isService(seed, forced) {
 		return drawService(seed)
@@ -176,7 +180,7 @@ func Named(name string) (*History, error) {
 		return nil, fmt.Errorf("history %q does not begin with a seed: %w", name, err)
 	}
 	isMove := slices.ContainsFunc(kinds, func(k kind) bool { return k.name == forced })
-	isKind := slices.Contains([]string{Aged, Strict, string(Faults), string(Repeats)}, forced)
+	isKind := slices.Contains([]string{Aged, Strict, string(Faults), string(Repeats), string(Bugs)}, forced)
 	if isForced && !isMove && !isKind {
 		return nil, fmt.Errorf("there is no move %q; moves.go lists them", forced)
 	}
@@ -242,6 +246,9 @@ func (h *History) String() string {
 	}
 	for _, m := range h.Moves {
 		moves = append(moves, fmt.Sprintf("%s after burst %d", m.Kind, m.Burst))
+	}
+	if h.Simulation == Bugs {
+		moves = append(moves, fmt.Sprintf("incident: %+v", h.Incident))
 	}
 	if h.Ages {
 		moves = append(moves, Aged+" after the verdict")

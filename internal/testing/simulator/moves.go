@@ -45,6 +45,7 @@ var kinds = []kind{
 	{switchMove, 0, alone((*run).switchOrder)},
 	{deployMove, 0, nil}, // see drawChanges, and begin
 	{backfillMove, 0, nil},
+	{repairMove, 0, nil},
 	{growMove, 0, (*run).grow},
 	{copyMove, 0, (*run).copyStores},              // see drawCopies
 	{oldOffsetsMove, 0, alone((*run).oldOffsets)}, // see drawOldOffsets

@@ -86,6 +86,7 @@ type run struct {
 	release      atomic.Pointer[release]
 	growth       growth
 	steps        steps
+	twin         twin
 	ordering
 
 	moving, background sync.WaitGroup
@@ -271,6 +272,7 @@ func (s *run) feed() {
 			if i == len(bursts)-1 && s.Settings.StartsAfter > 0 {
 				s.sleep(s.Settings.StartsAfter)
 			}
+			s.check(s.startTwin())
 			started, due = time.Now(), time.Now()
 			for range 1 + s.Settings.MoreInstances {
 				s.start(s.application(), "")
@@ -311,6 +313,8 @@ func (s *run) begin(m Move) {
 	switch m.Kind {
 	case backfillMove:
 		k.do = alone(func(s *run, r *rand.Rand) { s.backfill(r, m.Edit) })
+	case repairMove:
+		k.do = alone((*run).repairBug)
 	case deployMove:
 		k.do = alone(func(s *run, r *rand.Rand) { s.deploy(r, m.Edit) })
 	}

@@ -22,10 +22,11 @@ const (
 	Faults   Simulation = "faults"   // exactly-once and NewStrict, without commands: catalog.Case.CheckExact
 	Commands Simulation = "commands" // exactly-once, with commands and deploys: catalog.Case.Check
 	Repeats  Simulation = "repeats"  // at-least-once, without commands: catalog.Case.CheckRepeated
+	Bugs     Simulation = "bugs"     // exactly-once, with a wrong function and its repair: compareWithTwin
 )
 
 // Simulations are all of them, in the order in which they run.
-var Simulations = []Simulation{Faults, Commands, Repeats}
+var Simulations = []Simulation{Faults, Commands, Repeats, Bugs}
 
 // Names returns the names of the simulation's histories for some seeds.
 func (k Simulation) Names(seeds []string) (names []string) {
@@ -100,6 +101,8 @@ func (s *run) judge() error {
 		return nil
 	case s.Simulation == Faults:
 		return s.Case.CheckExact(o.Outputs, s.keptRecords(), o.Alerts, o.Backlog, o.Timing)
+	case s.Simulation == Bugs:
+		return s.compareWithTwin()
 	case s.Simulation == Repeats:
 		return s.Case.CheckRepeated(o)
 	}
@@ -113,7 +116,7 @@ func (s *run) judge() error {
 
 // isVoid reports whether the simulator's own producer has broken the delay that a history of Faults
 // declares. Its results then count neither way.
-func (s *run) isVoid() bool { return s.Simulation == Faults && s.wasUnsteady }
+func (s *run) isVoid() bool { return (s.Simulation == Faults || s.Simulation == Bugs) && s.wasUnsteady }
 
 // KeptOut names the operators that have not occurred in the histories of Faults, each with the
 // lines of plan that keep it out. Those without such a line are unexplained.

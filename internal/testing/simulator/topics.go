@@ -43,7 +43,7 @@ func (s *run) createTopics() error {
 		name       string
 		partitions int32
 		isUsed     bool
-	}{{lettersTopic, 1, s.has(lettersMove)}, {callsTopic, 2, s.Settings.Callers}} {
+	}{{lettersTopic, 1, s.has(lettersMove) || s.hasFailingBug()}, {callsTopic, 2, s.Settings.Callers}} {
 		if !t.isUsed {
 			continue
 		}
