@@ -65,6 +65,9 @@ func (b *binder[T]) resolveGiven(ctx context.Context, given sr.Schema) (Schema, 
 		given.References = slices.Clone(given.References)
 		for i, ref := range given.References {
 			found, err := b.client.version(sr.WithParams(ctx, sr.ShowDeleted), ref.Subject, ref.Version)
+			if err != nil && !isMissing(err) {
+				return Schema{}, err
+			}
 			// A lookup also finds the name in other contexts, which a registration does not.
 			if isMissing(err) || b.client.of(found.Subject).context != "" {
 				given.References[i].Subject = home.qualify(ref.Subject)
