@@ -56,6 +56,7 @@ type watched struct {
 	isUnsaved    bool // it lacks the latest proven hash
 	isSuspect    bool // the last sample had keys that the topology does not declare
 	hasSample    bool
+	hasProven    bool // see sample
 	isSentTo     bool // Place was called
 	// positions are those at the start of the instance. Its tasks may process a record before a
 	// sample sees it.
@@ -67,10 +68,10 @@ type watched struct {
 
 // needsSaving reports whether the control topic must get the proven hashes. Java's alone is not
 // worth that topic, unless the service sends: after retention and a restart, a stray record would
-// else move its keys.
+// else move its keys. It must not replace hashes that could not be read.
 func (w *watched) needsSaving() bool {
 	isOnlyJava := len(w.proven) == 1 && w.proven[0] == graph.Java
-	return w.isUnsaved && (w.isSentTo || !isOnlyJava)
+	return w.isUnsaved && (w.isSentTo && w.hasProven || !isOnlyJava)
 }
 
 // reading is a sample that is being read. Its other fields are valid once done is closed.
@@ -330,6 +331,7 @@ func (s *Sampler) begin(w *watched, atLeast int64) *reading {
 		w.positions = found.began
 		if needsPast {
 			w.remember(proven, found.past)
+			w.hasProven = found.hasProven
 		}
 		isNews := w.add(found.keys)
 		w.isUnsaved = w.isUnsaved || isNews && g.isUndeclared()
@@ -367,6 +369,7 @@ func (s *Sampler) read(
 		return found, nil, err
 	}
 	proven, err = control.ReadHashes(ctx, s.c, g.users())
+	found.hasProven = err == nil
 	if err != nil {
 		s.c.Log.Debug("cannot read the partitioners of earlier runs", "topics", g.users(), "error", err)
 	}
