@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/markers"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -69,7 +70,7 @@ func (w *Worker) newOutputAges() *outputAges {
 		switch {
 		case err == nil:
 			return nil
-		case markers.IsTemporary(err):
+		case markers.IsTemporary(err) && !cluster.IsGone(err): // the record's own error names a deleted topic
 			return fmt.Errorf("%w: %v", errNoMarkerYet, err) // the driver would take the code for that of the record
 		}
 		return fmt.Errorf("the transaction that protects it has failed: %w", err)

@@ -81,10 +81,10 @@ func (c *slowClock) check(ask func() (ms int64, ok bool)) {
 
 // confirm takes a date that is ahead of the instance's clock. It returns the lag if that is the
 // first date which the broker's clock explains, and otherwise 0.
-func (c *slowClock) confirm(at int64) (lag int64) {
+func (c *slowClock) confirm(at int64, maxAhead time.Duration) (lag int64) {
 	now := time.Now()
 	lag = c.brokerLead(now)
-	isExplained := lag > 0 && at <= now.UnixMilli()+lag+order.Tolerance
+	isExplained := lag > 0 && at <= now.UnixMilli()+lag+max(maxAhead.Milliseconds(), order.Tolerance)
 	if !isExplained || c.isSlow.Swap(true) {
 		return 0
 	}
@@ -94,7 +94,7 @@ func (c *slowClock) confirm(at int64) (lag int64) {
 // checkWall is engine.Env.CheckWall.
 func (w *Worker) checkWall(at int64) {
 	w.askBrokerTime()
-	lag := w.env.slowClock.confirm(at)
+	lag := w.env.slowClock.confirm(at, w.env.MaxAhead)
 	if lag > 0 {
 		w.env.Log.Warn("this machine's clock is slow, so kolk goes by a broker's; synchronize them",
 			"by", time.Duration(lag)*time.Millisecond)
