@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,7 +20,7 @@ func TestUpgradeToDeletesOfAFilteredTable(t *testing.T) {
 	}
 	t.Parallel()
 	latest, main := buildRelease(t), buildMain(t)
-	r := &deletesRun{tapesRun: &tapesRun{dirs: [2]string{t.TempDir(), t.TempDir()},
+	r := &deletesRun{want: make(map[string][]string), tapesRun: &tapesRun{dirs: [2]string{t.TempDir(), t.TempDir()},
 		run: newRunWithin(15*time.Minute, t, kafka.Shared(t).Name(t), everystate.ExtensionOnly, false)}}
 	r.parts = []string{"--public-rows"}
 
@@ -46,15 +45,18 @@ func TestUpgradeToDeletesOfAFilteredTable(t *testing.T) {
 	r.rollWithRows(main, "again", "-allow-moved")
 	r.addAndDelete("newest")
 	r.terminateAll()
-	slices.Sort(r.want)
-	if diff := cmp.Diff(r.want, r.OutputWith()); diff != "" {
+	got := make(map[string][]string)
+	for _, x := range r.Records(r.App + ".out") {
+		got[string(x.Key)] = append(got[string(x.Key)], string(x.Value))
+	}
+	if diff := cmp.Diff(r.want, got); diff != "" {
 		t.Errorf("the output differs (-want +got):\n%s", diff)
 	}
 }
 
 type deletesRun struct {
 	*tapesRun
-	want []string // the lines of the output
+	want map[string][]string // the values of each key in the output
 }
 
 // rollWithRows replaces one instance after the other, and adds rows after each.
@@ -87,7 +89,7 @@ func (r *deletesRun) write(prefix string, value []byte, isInOutput bool) {
 	for _, key := range keysWith(prefix) {
 		records = append(records, &kgo.Record{Topic: r.App + ".bids", Key: []byte(key), Value: value})
 		if isInOutput {
-			r.want = append(r.want, key+" "+string(value))
+			r.want[key] = append(r.want[key], string(value))
 		}
 	}
 	must(r.t, client.ProduceSync(r.ctx, records...).FirstErr())
