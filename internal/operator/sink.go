@@ -93,9 +93,6 @@ func TombstoneSink(t *engine.Context, n *graph.Node, to Target, p *Port) (func(*
 	}
 	recordsIn := t.Drops().Node(n).OwnRecordsIn()
 	return func(r *engine.Rec) {
-		if r.IsOldRow { // the key has come back, and compaction would remove its live row
-			return
-		}
 		*recordsIn++
 		s.send(r, true)
 	}, nil

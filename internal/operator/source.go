@@ -283,14 +283,19 @@ func (s *Source) DecodeKey(key []byte) (any, error) {
 func (s *Source) Process(r *engine.Rec) {
 	r.Repaired = s.repaired
 	for _, to := range s.receivers {
+		deletes := to.Delete != nil && !r.NullKey
 		switch {
 		case r.Reentry != nil && !to.isStream: // a table has had the record
 		case !s.port.isNull || to.TakesNull:
-			if r.FollowsTombstone && to.Delete != nil && !r.NullKey {
+			if r.FollowsTombstone && deletes {
 				to.Delete(r)
 			}
 			to.Take(r)
-		case to.Delete != nil && !r.NullKey:
+			if r.PrecedesTombstone && deletes {
+				to.Delete(r)
+			}
+		case deletes && r.IsOldRow: // it went before the record that has overtaken it
+		case deletes:
 			to.Delete(r)
 		case to.nulls != nil:
 			to.nulls.Drop(r)

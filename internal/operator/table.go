@@ -101,9 +101,6 @@ func DeleteRow[K comparable, V any](
 	t *engine.Context, n *graph.Node, key *K, known state.Table[K, V], take SourceReceive[K, V],
 ) func(*engine.Rec) {
 	return func(r *engine.Rec) {
-		if r.IsOldRow { // it went before the record that has overtaken it
-			return
-		}
 		if known != nil {
 			t.Current().SetNode(n)
 			if _, _, ok := known.Last(*key); !ok {

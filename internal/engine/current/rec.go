@@ -31,9 +31,9 @@ type Rec struct {
 	IsRestored bool
 	// IsOldRow is set if tables skip the input record: see input.Queues.IsOldRow.
 	IsOldRow bool
-	// FollowsTombstone is set if streams must delete the key first: see
-	// input.Queues.OvertakesTombstone.
-	FollowsTombstone bool
+	// These are set if streams must delete the key before or after the record: see
+	// input.Queues.TombstoneTurn.
+	FollowsTombstone, PrecedesTombstone bool
 	// Erasure is nil unless the update follows from an erasure.
 	Erasure *Erasure
 	// Sender has the dead letter of a kept record, or of one that a timer sends; may be nil.

@@ -14,7 +14,8 @@ import (
 //	1       a    12:04  comes first
 //
 // A stream's tombstone cannot just be skipped, since a filter may leave out the record that has
-// overtaken it. So it is passed on just before that record, as in the log.
+// overtaken it. So it is passed on just before that record, as in the log. If a record from before
+// the tombstone goes later still, it is deleted too.
 //
 // Nothing is stored. A new owner reads from the first offset that is not done, so it sees again
 // each row that has overtaken one which still waits.
@@ -112,18 +113,19 @@ func (qs *Queues) IsOldRow(input int) bool {
 	return q.overtakers.hasPassed(&e.Stamp, &q.recs[q.head])
 }
 
-// OvertakesTombstone reports whether the head of an input is the first record of its key to go
-// before a tombstone that precedes it in the log.
-func (qs *Queues) OvertakesTombstone(input int) bool {
+// TombstoneTurn says whether a tombstone that waits must go just before or just after the head of
+// an input.
+func (qs *Queues) TombstoneTurn(input int) (isBefore, isAfter bool) {
 	q := &qs.all[input]
 	x, r := &q.overtakers, &q.recs[q.head]
 	if len(x.tombstones) == 0 || r.Key == nil {
-		return false
+		return false, false
 	}
 	e, _ := q.sorted.Head()
 	id := rowOf(r.Key, e.Writer)
 	offset, isWaiting := x.tombstones[id]
-	return isWaiting && offset < r.Offset && x.offsets[id] <= offset
+	isOvertaken := x.offsets[id] > offset
+	return isWaiting && r.Offset > offset && !isOvertaken, isWaiting && r.Offset < offset && isOvertaken
 }
 
 func (x *overtakers) hasPassed(s *order.Stamp, r *Record) bool {

@@ -44,7 +44,9 @@ func (t *Set) Process(i int) {
 	isReplayed := len(headers) > 0 && headers[len(headers)-1].Key == current.ReentryHeader
 	in := t.env.Sub.Inputs[i]
 	rec.IsOldRow = in.SkipsOldRows && t.env.Queues.IsOldRow(i)
-	rec.FollowsTombstone = in.SkipsOldRows && t.env.Queues.OvertakesTombstone(i)
+	if in.SkipsOldRows {
+		rec.FollowsTombstone, rec.PrecedesTombstone = t.env.Queues.TombstoneTurn(i)
+	}
 	// The reader of a sorting topic has the nodes that a replay is meant for.
 	if !isReplayed || in.SortedBy != nil || t.reenter(in.Node) {
 		t.sources[i].reader.Process(rec)

@@ -156,6 +156,8 @@ func (n *node) mayMissTombstones() bool {
 // addTombstones follows some records with a tombstone of the same time. None ends its partition:
 // see endsWithTimedDelete.
 func (w *writer) addTombstones() {
+	// An overtaken tombstone follows each result of a record if these are sorted, and not the input.
+	hasFlatMap := slices.ContainsFunc(w.nodes, func(n *node) bool { return n.name == "Stream.FlatMapValues" })
 	w.eachPartition(func(n *node, p int) {
 		if !n.uses(tombstones) {
 			return
@@ -179,7 +181,8 @@ func (w *writer) addTombstones() {
 				key := oneOf(w.Rand, string(r.Key), w.keyIn(n, p))
 				tombstone := Record{r.Topic, r.Partition, []byte(key), nil, r.Time}
 				at, isTied := w.turnOf(tombstone, rest)
-				if len(rest) > 0 && r.Time == newest && !isTied && !hasOvertaken[key] && w.IntN(2) == 0 {
+				isDefined := !isTied && !hasOvertaken[key] && (at == r.Time || !hasFlatMap)
+				if len(rest) > 0 && r.Time == newest && isDefined && w.IntN(2) == 0 {
 					w.Bursts[i].Records = append(w.Bursts[i].Records, tombstone)
 					hasOvertaken[key] = at < r.Time
 				}
@@ -208,18 +211,33 @@ func (w *writer) turnOf(tombstone Record, rest []Record) (at int64, isTied bool)
 }
 
 // withTombstonesInTurn moves each tombstone of a stream before the first record of its key that has
-// overtaken it in a sorted log, and gives it the time of that record.
+// overtaken it in a sorted log, and gives it the time of that record. A record that precedes it both
+// in the partition and in time is deleted in any case.
 func withTombstonesInTurn(log []logged) []logged {
-	for i, x := range log {
+	for i := 0; i < len(log); i++ {
+		x := log[i]
 		if x.Value != nil || !x.source.uses(tombstones) {
 			continue
 		}
-		overtakes := func(y logged) bool { return y.source == x.source && bytes.Equal(y.Key, x.Key) && y.index > x.index }
-		if first := slices.IndexFunc(log[:i], overtakes); first >= 0 {
-			x.Time, x.place, x.burst = log[first].Time, log[first].place, log[first].burst
-			copy(log[first+1:], log[first:i])
-			log[first] = x
+		hasKey := func(y logged) bool { return y.source == x.source && bytes.Equal(y.Key, x.Key) }
+		first := slices.IndexFunc(log[:i], func(y logged) bool { return hasKey(y) && y.index > x.index })
+		if first < 0 {
+			continue
 		}
+		beside := func(y logged) logged {
+			moved := x
+			moved.Time, moved.place, moved.burst = y.Time, y.place, y.burst
+			return moved
+		}
+		turns := []logged{beside(log[first])}
+		for _, y := range log[first:i] {
+			turns = append(turns, y)
+			if hasKey(y) && y.index < x.index && y.Value != nil {
+				turns = append(turns, beside(y))
+			}
+		}
+		log = slices.Replace(log, first, i+1, turns...)
+		i = first + len(turns) - 1
 	}
 	return log
 }

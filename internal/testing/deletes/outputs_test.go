@@ -119,9 +119,9 @@ func TestFilteredRecordDoesNotSaveADeletedRow(t *testing.T) {
 		w.Start(b, w.Config("app")).Ready()
 		at := func(city string, ms time.Duration) string { return dated(city, time.Now().Add(-ms*time.Millisecond)) }
 		w.SendAtOnce(row("ann", at("oslo", 1000)), row("bo", at("bern", 900)), row("cy", at("graz", 0)),
-			row("ann", ""), row("bo", ""),
+			row("ann", ""), row("bo", ""), row("cy", ""), row("cy", at("secret", 50)),
 			row("ann", at("secret", 300)), row("bo", at("rome", 200)), row("bo", at("secret", 100)))
 		w.Wait(time.Minute)
-		equal(t, "output", written(w, "out"), "[ann=oslo bo=bern ann= bo= bo=rome cy=graz]")
+		equal(t, "output", written(w, "out"), "[ann=oslo bo=bern ann= bo= bo=rome cy=graz cy=]")
 	})
 }
