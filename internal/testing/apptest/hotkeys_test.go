@@ -90,7 +90,7 @@ func TestEntryThatNearsTheLimitOfItsChangelogIsNamed(t *testing.T) {
 			if got := h.Tasks[0].LargeEntries; len(got) != 1 || got[0] != want {
 				w.T.Errorf("after %d records: %+v, want %+v", i+1, got, want)
 			}
-			if isLarge := len(h.Notices) == 1 && strings.Contains(h.Notices[0].Problem, `"bot"`); isLarge != (i >= 4) {
+			if isLarge := len(h.Notices) == 1 && strings.Contains(h.Notices[0].Problem, "key bot "); isLarge != (i >= 4) {
 				w.T.Errorf("after %d records: notices %+v", i+1, h.Notices)
 			}
 		}
