@@ -18,10 +18,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/testing/tier"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/processor"
-	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
@@ -45,7 +46,12 @@ func TestAllRepairsAWrongFunctionUnderTraffic(t *testing.T) {
 			s.Wait(50 * time.Second)
 			s.deploy(false)
 			s.exits(0, "backfill --all", advice, "Nothing was changed")
-			s.repair(corrections, "Results that app.alerts lacks, or has with another value: 0.")
+			saved, err := savepoint.Open(s.repair(corrections, "Results that app.alerts lacks, or has with another value: 0."))
+			s.OK(err)
+			hasWaiting := func(t *savepoint.Topic) bool { return t.Role == savepoint.Internal && t.Records() > 0 }
+			if !slices.ContainsFunc(saved.Topics, hasWaiting) {
+				s.T.Error("no record has waited to be sorted at the pause")
+			}
 			s.endsRight()
 			s.equalsTwin(".finals")
 			s.exits(0, "reconcile "+corrections)
@@ -101,6 +107,59 @@ func TestAllStaysPausedUntilItsRestore(t *testing.T) {
 		s.Wait(5 * time.Second)
 		s.repair(corrections)
 		s.endsRight()
+	})
+}
+
+func TestAllReplacesOldDisksAndStandbys(t *testing.T) {
+	inWorld(t, "all", metering, func(w *world) {
+		configs := []kolk.Config{w.config(), w.config()}
+		deploy := func(isOld bool) {
+			w.stop()
+			for _, c := range configs {
+				w.add(c, isOld)
+			}
+		}
+		w.begin(true)
+		deploy(true)
+		w.traffic(60)
+		deploy(false)
+		restore, _ := w.recompute("--send-past app.finals")
+		w.stop()
+		w.exits(0, restore)
+		deploy(false)
+		w.traffic(5)
+		w.OK(w.running[0].Stop())
+		w.running = w.running[1:]
+		w.continuesLikeTwin()
+		w.equalsTwin(".table", ".finals", "-calls-changelog")
+	})
+}
+
+func TestAllSendsNoWindowAgainThatCloseIdleHasClosed(t *testing.T) {
+	inWorld(t, "all", func(b build) { operators["windows"](b, b.priced()) }, func(w *world) {
+		w.isOrdered, w.now = true, time.Now().Add(-101*time.Minute)
+		deploy := func(isOld bool) {
+			w.stop()
+			c := w.config()
+			c.CloseIdle = time.Minute
+			w.add(c, isOld)
+		}
+		w.change = func(s *verbs.Service) { s.Config.CloseIdle = time.Minute }
+		deploy(false)
+		w.traffic(20)
+		open := len(w.records("app.finals"))
+		w.Wait(15 * time.Minute)
+		if len(w.records("app.finals")) == open {
+			w.T.Fatal("CloseIdle has closed no window")
+		}
+		isUnchanged := w.keeps("app.finals", "app.table")
+		restore, _ := w.recompute("--send-past app.finals")
+		w.Wait(2 * time.Minute)
+		w.stop()
+		w.exits(0, restore)
+		deploy(false)
+		w.Wait(5 * time.Minute)
+		isUnchanged()
 	})
 }
 
@@ -323,10 +382,17 @@ func TestAllRepairsEachOperator(t *testing.T) {
 		in.LeftJoin("joined", thirds, window.Following(20*time.Minute), func(n int64, _ *int64) int64 { return n }).
 			GroupByKey().Reduce("s", few, sum).To(output[string, int64](b, ".table"))
 	}
+	all["grouped table"] = func(b build, in topology.Stream[string, int64]) {
+		in.GroupByKey().Reduce("s", few, sum).Filter(func(_ string, n int64) bool { return n%4 != 0 }).
+			GroupBy(regrouped).Count("groups", few).To(output[string, int64](b, ".table"))
+	}
+	all["foreign-key join"] = func(b build, in topology.Stream[string, int64]) {
+		planOf := func(_ string, n int64) (string, bool) { return fmt.Sprint("c", n%8), true }
+		in.GroupByKey().Reduce("s", few, sum).JoinForeign("x", b.Table("plans", plans, few), planOf, withoutPlan).
+			To(output[string, int64](b, ".table"))
+	}
 	all["source is changelog"] = func(b build, in topology.Stream[string, int64]) {
-		plans := b.Table("plans", topology.NewTopic("customers", serde.String(), serde.String()), few,
-			topology.SourceIsChangelog())
-		in.JoinTable(plans, func(n int64, _ string) int64 { return n }).GroupByKey().Reduce("s", few, sum).
+		in.JoinTable(b.Table("plans", plans, few, topology.SourceIsChangelog()), withoutPlan).GroupByKey().Reduce("s", few, sum).
 			To(output[string, int64](b, ".table"))
 	}
 	for name, declare := range all {

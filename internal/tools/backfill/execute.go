@@ -19,6 +19,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/amend"
 	"github.com/kolkstreams/kolk/internal/tools/backfilled"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
+	"github.com/kolkstreams/kolk/internal/tools/replace"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
@@ -56,6 +57,11 @@ func (p *Plan) Execute(ctx context.Context) error {
 	x := &execution{Plan: p, ledger: newLedger(p), pauses: pause.NewClient(p.c.Cluster)}
 	defer x.ledger.close()
 	defer x.pauses.Close()
+	if p.o.All {
+		if err := replace.CheckRepairCreates(ctx, p.c); err != nil {
+			return err
+		}
+	}
 	if p.o.Save != "" {
 		err := os.MkdirAll(p.o.Save, 0o700)
 		if err != nil {

@@ -22,7 +22,20 @@ func CheckRepair(ctx context.Context, c *admin.Client) error {
 	if err != nil {
 		return err
 	}
-	var fills []*savepoint.Fill
+	return old.CheckACLs(ctx, fillNeeds(fillsOfRepair(c)))
+}
+
+// CheckRepairCreates is the part of CheckRepair that a dry run must not send: see checkCreation.
+func CheckRepairCreates(ctx context.Context, c *admin.Client) error {
+	var topics []string
+	for _, f := range fillsOfRepair(c) {
+		topics = append(topics, f.Topic)
+	}
+	return mayCreate(ctx, c, topics)
+}
+
+// fillsOfRepair assumes that each changelog and repartition topic gets records.
+func fillsOfRepair(c *admin.Client) (fills []*savepoint.Fill) {
 	for _, d := range c.Resolved().Stores() {
 		if d.Source == "" {
 			fills = append(fills, &savepoint.Fill{Topic: graph.LogTopic(c.Application, d), Decl: d, Records: 1})
@@ -33,7 +46,7 @@ func CheckRepair(ctx context.Context, c *admin.Client) error {
 			fills = append(fills, &savepoint.Fill{Topic: in.Full(c.Application), Input: new(savepoint.Position), Records: 1})
 		}
 	}
-	return old.CheckACLs(ctx, fillNeeds(fills))
+	return fills
 }
 
 // checkUnmoved refuses a repair whose outputs no longer fit its savepoint.

@@ -129,6 +129,10 @@ func checkCreation(ctx context.Context, p *savepoint.Plan) error {
 			names = append(names, f.Topic)
 		}
 	}
+	return mayCreate(ctx, c, names)
+}
+
+func mayCreate(ctx context.Context, c *admin.Client, names []string) error {
 	if len(names) == 0 {
 		return nil
 	}

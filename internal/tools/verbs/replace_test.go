@@ -239,8 +239,14 @@ func TestSavepointReplaceDeletesNothingWithoutTheACLsToRestore(t *testing.T) {
 		want := savepointContent(w, b.savepoint())
 		for _, operation := range lacking {
 			as(operation).restore(verbs.Negative, dir, "--replace").says("grant " + operation + " on topic shop-a-changelog")
+			as(operation).exits(verbs.Negative, "backfill", "--all", "--execute", "--save", w.T.TempDir()).
+				says("grant " + operation + " on topic shop-a-changelog")
 		}
 		b.hasContent(w, want)
+		parent := w.T.TempDir()
+		b.ok("backfill", "--all", "--execute", "--no-save", "--save", parent)
+		recomputed, _ := filepath.Glob(parent + "/*")
+		b.restore(0, recomputed[0], "--replace")
 		b.restore(0, dir, "--replace")
 	}, opts...)
 }
