@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk"
@@ -302,6 +303,32 @@ func TestAllRestoresTheKeysThatOnlyTheBugHasWritten(t *testing.T) {
 			w.equalsTwin(".table")
 		})
 	}
+}
+
+func TestAllTellsTransactionsFromCompaction(t *testing.T) {
+	inWorld(t, "all", func(b build) {
+		b.priced().JoinTable(b.Table("plans", plans, few), withoutPlan).GroupByKey().Reduce("s", few, sum).
+			To(output[string, int64](b, ".table"))
+	}, func(w *world) {
+		w.compacts("customers")
+		w.begin(true)
+		producer, err := kgo.NewClient(kgo.SeedBrokers(w.Fake.ListenAddrs()...), kgo.Dialer(w.Net.DialContext),
+			kgo.TransactionalID("plans"))
+		w.OK(err)
+		defer producer.Close()
+		for range 3 {
+			w.OK(producer.BeginTransaction())
+			row := &kgo.Record{Topic: "customers", Key: []byte("c1"), Value: []byte("plan"), Timestamp: w.now}
+			w.OK(producer.ProduceSync(w.T.Context(), row).FirstErr())
+			w.OK(producer.EndTransaction(w.T.Context(), kgo.TryCommit))
+			w.traffic(10)
+		}
+		w.deploy(false)
+		w.repair("")
+		w.equalsTwin(".table")
+		w.Compact()
+		w.exits(verbs.Negative, "backfill --all", "compaction may have removed records of customers")
+	})
 }
 
 func (w *world) compacts(topic string) {

@@ -61,6 +61,14 @@ func (p *Plan) checkWholeHistory(at recompute.Position) error {
 		case l.Kind == recompute.Failure:
 			return savepoint.Refuse("operator %q fails for past records, which would have stopped the application; "+
 				"fix its function, or give it a policy with OnError", l.Node.Label())
+		case l.Kind == recompute.Compaction:
+			isThinned, err := p.reach.IsThinned(l.Topic, at)
+			if err != nil {
+				return err
+			}
+			if isThinned {
+				whys = appendNew(whys, l.Why)
+			}
 		case l.Kind == recompute.Restore:
 			whys, next = appendNew(whys, l.Why), "give --start a savepoint from after that, and from before the bug"
 		case l.Kind == recompute.FewerRows, l.Kind == recompute.NoLongerAhead: // no savepoint from before the bug helps

@@ -94,4 +94,8 @@
 // In one run of make statebench, on two cores with a local broker, repairing a million keys from 10
 // million records under 1,000 records a second took 1.6 times as long as the first run. It paused
 // for 5.4 s, and took 230 MiB with a Memory of 256 MiB.
+//
+// With Options.All and two records for each key, it took 221 MiB for 100,000 keys and for a
+// million, and 12 and 14 CPU seconds for a million records. That machine was too busy to time
+// the pause.
 package backfill

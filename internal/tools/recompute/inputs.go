@@ -3,6 +3,7 @@ package recompute
 import (
 	"cmp"
 
+	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
@@ -31,6 +32,7 @@ type inputPartition struct {
 	isCut, hasUnknownStart bool
 	mayCompact, hasGap     bool
 	next, end              int64 // without a gap, the next record has the offset next
+	wholeTo                int64 // see Reach.IsThinned
 }
 
 // FindInputs returns the Inputs of a span. Job.Reach does that too.
@@ -40,7 +42,7 @@ func (j *Job) FindInputs(span Span) *Inputs {
 	for p, read := range span.Ranges {
 		settings, start := j.Settings(p.Topic), j.StartOf(p)
 		x := &inputPartition{isCut: read.From > start, hasUnknownStart: j.hasUnknownStart(p, span.at),
-			mayCompact: settings.MayCompact(), next: read.From, end: read.End}
+			mayCompact: settings.MayCompact(), next: read.From, end: read.End, wholeTo: read.From}
 		if x.isCut && settings.OnlyCompacts() { // else retention may have removed the first records
 			x.next = start
 		}
@@ -72,6 +74,28 @@ func (all *Inputs) MissingOf(topic string) (m Missing) {
 		m.HasUnknownStart = m.HasUnknownStart || x.hasUnknownStart
 	}
 	return m
+}
+
+// IsThinned tells compaction from transaction markers, which a run cannot. It reads a topic up to a
+// position, as far as no earlier call has.
+func (r *Reach) IsThinned(topic string, at Position) (bool, error) {
+	c := r.job.c
+	for number, x := range r.partitions[topic] {
+		log := changelog.Range{Topic: topic, Partition: number, ID: c.Topics.ID(topic), From: x.wholeTo,
+			End: at[local.Partition{Topic: topic, Number: number}].Next}
+		if x.isCut {
+			return true, nil
+		}
+		if log.From >= log.End {
+			continue
+		}
+		hasGap, err := c.HasGap(r.job.ctx, log, engine.Never)
+		if hasGap || err != nil {
+			return hasGap, UnlessDeleted(err)
+		}
+		x.wholeTo = log.End
+	}
+	return false, nil
 }
 
 func (all *Inputs) isCut(p local.Partition) bool {
