@@ -203,8 +203,13 @@ func TestCommandsWriteAsThoseOfTheLastRelease(t *testing.T) {
 				}
 				if name == "letters" {
 					w.takeOut(got, copyHeader)
-					w.takeOut(got, readingOfCopy)
+					w.takeOut(got, offsetOfCopy)
 					w.takeOut(got, originalOfCopy)
+					const announcement = `letters-control-topic "replays"`
+					if got[announcement] != "true" {
+						w.T.Errorf("%s is %q, want true", announcement, got[announcement])
+					}
+					delete(got, announcement)
 				}
 				if diff := cmp.Diff(want, got); diff != "" {
 					w.T.Errorf("Kafka (-release +now):\n%s", diff)
@@ -218,9 +223,9 @@ var resetOfKept = regexp.MustCompile(`^reset-replayed-topic "reset reset-dropped
 
 // These match what a replay adds, so that its record counts once. The release ignores them.
 var (
-	copyHeader     = regexp.MustCompile(` ?\{"kolk\.replay\.of" "letters\.payments [0-9a-f]{32} 0 \d+ [1-9]\d*"\}`)
-	readingOfCopy  = regexp.MustCompile(`,?"reading":[1-9]\d*`)
-	originalOfCopy = regexp.MustCompile(`,"replaces":"letters\.payments [0-9a-f]{32} 0 \d+ [1-9]\d*"`)
+	copyHeader     = regexp.MustCompile(` ?\{"kolk\.replay\.of" "letters\.payments [0-9a-f]{32} 0 2( [1-9]\d*){3}"\}`)
+	offsetOfCopy   = regexp.MustCompile(`"copy":5,`)
+	originalOfCopy = regexp.MustCompile(`,"of":"letters\.payments [0-9a-f]{32} 0 2( [1-9]\d*){3}","reason":"skipped"`)
 )
 
 // takeOut removes an addition, which exactly one of the stored values must have.

@@ -93,7 +93,11 @@ func (w *releaseWorld) writeAgain() {
 	if d.App == "calls" { // the release was killed
 		return
 	}
-	if diff := cmp.Diff(w.storedOnDisk(w.stateDir), w.storedOnDisk(c.StateDir)); diff != "" {
+	onDisk := w.storedOnDisk(c.StateDir)
+	for folder, text := range onDisk {
+		onDisk[folder] = contributionsInCheckpoint.ReplaceAllString(text, "")
+	}
+	if diff := cmp.Diff(w.storedOnDisk(w.stateDir), onDisk); diff != "" {
 		w.T.Errorf("the state directory (-release +now):\n%s", diff)
 	}
 }
@@ -118,6 +122,9 @@ func (w *releaseWorld) wantReadings(from *everystate.Recording) {
 // contributions are the stores that the release lacks, and leaves alone.
 var contributions = []string{"grouped-contributions", "min-contributions", "max-contributions", "best-contributions",
 	"amounts-contributions", "lowest-contributions"}
+
+// contributionsInCheckpoint matches the position and the format of such a store.
+var contributionsInCheckpoint = regexp.MustCompile(`,"[a-z]+-contributions":(\{[^}]*\}|"[^"]*")`)
 
 // followsWatermark matches the inputs of the foreign-key join, whose last commit has only a later
 // watermark.
