@@ -8,6 +8,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/local"
+	_ "github.com/kolkstreams/kolk/internal/testing/tier"
 )
 
 func TestTailsKeepOnlyTheRecordsThatWait(t *testing.T) {
