@@ -3,8 +3,12 @@
 package verbs_test
 
 import (
+	"context"
+	"fmt"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/processor"
@@ -231,4 +235,38 @@ func TestCutoverToAJoinThatSendsMoreUnmatchedRecords(t *testing.T) {
 		w.Wait(5 * time.Second)
 		w.want(map[string]string{"b": "x", "c": "x", "d": "x", "e": "x"})
 	})
+}
+
+// Both versions keep up, but each order waits for the quiet table.
+func TestDualRunCatchesUpWithAQuietInput(t *testing.T) {
+	for _, c := range []struct{ delay, age time.Duration }{{5 * time.Second, 0}, {time.Hour, 0}, {20 * time.Second, time.Hour}} {
+		t.Run(fmt.Sprint(c), func(t *testing.T) {
+			heldWorld(t, map[string]int32{"in": 1, "rows": 1, "out": 1}, func(w heldShop) {
+				shop := binaryOf(w.World, "shop", func() *topology.Builder {
+					b := topology.NewStrict(c.delay)
+					judgedIn(b).JoinTable(b.Table("rows", migrateTopic("rows"), migrateBound), migrateJoin).To(migrateTopic("out"))
+					return b
+				})
+				w.send(w.record("rows", 0, "k", "row"))
+				_, stop := shop.start()
+				defer stop()
+				shop.ok("dualrun", "start", "v2", "--execute")
+				_, stopNext := shop.start("run", "--application", dualrunName)
+				defer stopNext()
+				ctx, cancel := context.WithCancel(w.T.Context())
+				defer cancel()
+				go func() {
+					for ; ctx.Err() == nil; <-time.After(500 * time.Millisecond) {
+						w.Client.ProduceSync(ctx, &kgo.Record{Topic: "in", Key: []byte("k"), Value: []byte("x"),
+							Timestamp: time.Now().Add(-c.age)})
+					}
+				}()
+				w.Wait(10 * time.Second)
+				shop.ok("dualrun", "compare", "v2", "--execute", "--wait", "15s").says("out equal")
+				shop.ok("dualrun", "cutover", "v2", "--execute", "--wait", "15s")
+				cancel()
+				w.Wait(time.Second)
+			})
+		})
+	}
 }
