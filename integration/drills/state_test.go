@@ -54,7 +54,8 @@ func reconcile(d *drill) {
 	d.start("shop")
 	d.joined()
 	d.open("reconcile.md", "Recompute")
-	d.do(negative, "shop reconcile").lists(differing, "c7").says(totalJSON(right) + " +" + lost)
+	// The shop has NewUnordered, so the row is listed without a verdict.
+	d.do(cannotTell, "shop reconcile").lists(differing, "c7").says(totalJSON(right) + " +" + lost)
 	d.open("state.md", "Correct a key")
 	const example = `{"events": 3, "cents": 1200}`
 	d.do(0, "shop state set totals c7 '"+example+"' --execute", example, totalJSON(right))
@@ -209,7 +210,7 @@ func dualRun(d *drill) {
 	first, second := d.event("c1", limit+over), d.event("c2", limit+over)
 	d.hours(1)
 	d.underLoad(func() {
-		d.do(negative, "shop dualrun compare v2 --execute").
+		d.do(cannotTell, "shop dualrun compare v2 --execute").
 			lists(differing, "c1", "c1", regionOf("c1"), "c2", "c2", regionOf("c2")) // totals, hourly and best
 		d.do(0, "shop dualrun cutover v2 --execute")
 	})

@@ -97,6 +97,7 @@ func (s *shop) total(customer int, times int64) []byte {
 }
 
 func TestPlantedFaultsAreNamed(t *testing.T) {
+	t.Setenv("RECONCILE_ORDERED", "yes") // else no difference behind the join counts
 	s := newShop(t)
 	r := s.verb(0, "reconcile")
 	t.Logf("%.1f CPU seconds and %d MiB; the application took %.1f and %d\n%s", r.cpu.Seconds(), r.memory,

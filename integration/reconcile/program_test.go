@@ -38,7 +38,8 @@ func TestMain(m *testing.M) {
 	if kind == "" {
 		kafka.Main(m)
 	}
-	s := cli.Service{NoSideEffects: true, Topology: shoptest.Shop{Prefix: prefix, Cap: priceCap}.Topology}
+	shop := shoptest.Shop{Prefix: prefix, Cap: priceCap, IsOrdered: os.Getenv("RECONCILE_ORDERED") != ""}
+	s := cli.Service{NoSideEffects: true, Topology: shop.Topology}
 	if kind == "count" {
 		s.Topology = func() (*topology.Topology, error) {
 			b := topology.NewUnordered()

@@ -43,7 +43,7 @@ func (t *Task) openParts() error {
 		Current: &t.current, Carried: &t.carried, Drops: &t.drops, Stores: &t.stores, Calls: &t.calls,
 		App: e.App, Plan: e.Plan, MaxIdle: e.MaxIdle, MaxAhead: e.MaxAhead, CloseIdle: e.CloseIdle, Leeway: e.Leeway,
 		AheadRecords: e.AheadRecords, KeepsAborted: e.KeepsAborted, HasOldEnds: e.HasOldEnds,
-		IgnoresDelays: e.IgnoresDelays, IsReplay: e.IsReplay, Wall: e.Wall, Retimed: e.Retimed,
+		IgnoresDelays: e.IgnoresDelays, IsReplay: e.IsReplay, Wall: e.Wall,
 		RoomForBookmarks: func(input int) int { return t.meta(input).RoomForBookmarks() },
 		Yield:            func(items int, isResumed bool) bool { return e.Yield != nil && e.Yield(items, isResumed) }})
 	t.readers.Open(readers.Config{Sub: t.Sub, Partition: t.Partition, Topics: t.inputs, Queues: t.queues,

@@ -106,8 +106,6 @@ type Env struct {
 	// Missed is called for every record for which a join finds no partner, with the cause; may be
 	// nil.
 	Missed func(drops.Drop)
-	// Retimed is called when a node that maps whole records has changed the time of one; may be nil.
-	Retimed func(*graph.Node)
 	// Trace is called before the operators take a record. The result is called afterwards. Trace may
 	// be nil.
 	Trace func(*Rec) (done func(error))

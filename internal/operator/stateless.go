@@ -147,7 +147,7 @@ func MapRecord[K comparable, V any, K2 comparable, V2 any](
 			t.Drops().Fail("process", n, r, noTime(x.Time))
 			return
 		}
-		t.Clocks().NoteMappedTime(n, r.Time, at)
+		t.Clocks().NoteTime(at)
 		previous := *r
 		r.Time, r.NullKey, r.Headers = at, x.NullKey, engine.HeadersOf(&x.Headers)
 		next(r, x.Key, x.Value)
@@ -178,7 +178,7 @@ func MapRecordValues[K comparable, V, V2 any](
 			t.Drops().Fail("process", n, r, noTime(x.Time))
 			return
 		}
-		t.Clocks().NoteMappedTime(n, r.Time, at)
+		t.Clocks().NoteTime(at)
 		previous := *r
 		r.Time, r.Headers = at, engine.HeadersOf(&x.Headers)
 		next(r, k, x.Value)

@@ -36,7 +36,6 @@ type Config struct {
 	IsReplay                                bool
 	Wall                                    func() int64
 	Yield                                   func(items int, isResumed bool) bool
-	Retimed                                 func(*graph.Node)
 }
 
 // host is what all types of the package know of their task.

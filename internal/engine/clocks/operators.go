@@ -75,15 +75,6 @@ func (op *Operators) NoteTime(at int64) {
 	}
 }
 
-// NoteMappedTime is NoteTime for a node that maps whole records. from is the time that the record
-// had at that node.
-func (op *Operators) NoteMappedTime(n *graph.Node, from, to int64) {
-	op.NoteTime(to)
-	if from != to && op.env.Retimed != nil {
-		op.env.Retimed(n)
-	}
-}
-
 // NoteForward is called when a processor sends a record with a time.
 func (op *Operators) NoteForward(n *graph.Node, at int64) {
 	isEarlier := at < op.current.Rec().Time

@@ -16,7 +16,7 @@ type ErasureRisks struct {
 // ErasureRisksOf returns the risks downstream of a node.
 func (g *Graph) ErasureRisksOf(from *Node) (risks ErasureRisks) {
 	f := NewFlow(Parents|Repartitions, g.Subs...)
-	takesEachUpdate := func(n *Node) bool {
+	seesRepeatedRows := func(n *Node) bool {
 		isOperator := f.Input[n] == nil && f.Output[n] == nil
 		return n.DropsDeletes || n.ShowsChanges || n.Sends == Events && isOperator
 	}
@@ -24,7 +24,7 @@ func (g *Graph) ErasureRisksOf(from *Node) (risks ErasureRisks) {
 		if out := f.Output[n]; out != nil && !out.Repartition {
 			risks.SharesOutput = risks.SharesOutput || f.hasOtherSink(out, n)
 		}
-		if n.joinsTables() && slices.ContainsFunc(f.Downstream(nil, n), takesEachUpdate) {
+		if n.joinsTables() && slices.ContainsFunc(f.Downstream(nil, n), seesRepeatedRows) {
 			risks.CountsJoins = true
 		}
 	}

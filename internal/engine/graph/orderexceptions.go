@@ -17,6 +17,9 @@ const (
 	Calls                              // a service answers
 	UsersTopic                         // the topology writes it and reads it again
 	PeriodicTimers                     // only if a processor starts one: the graph does not tell
+	// The last two are of nodes that do get their records in order: see Flow.TimingOf.
+	MergedUpdates // a buffer leaves some out; the last row is the same
+	EarlierTimes  // a function may give them to records, before a node that goes by time
 )
 
 // OrderException is a node whose results may differ from those of one log in event-time order.
@@ -55,7 +58,7 @@ func (g *Graph) AdvisedExceptions(hasAdvice func(OrderException) bool) []OrderEx
 // IsMendedByInOrder reports whether an InOrder gives a node the order that an exception has lost,
 // as the remedy of a refusal does.
 func (f *Flow) IsMendedByInOrder(x OrderException) bool {
-	hasWatermark := x.isDelay() || x.Why == InCycle || x.Why == UsersTopic && f.Input[x.Cause].Linked
+	hasWatermark := x.IsDelay() || x.Why == InCycle || x.Why == UsersTopic && f.Input[x.Cause].Linked
 	sharesStore := slices.ContainsFunc(f.Sub[x.Node].Nodes, func(m *Node) bool {
 		return m != x.Node && x.Node.DependsOn(m) && !slices.Contains(x.Node.Upstream(), m)
 	})
@@ -63,12 +66,31 @@ func (f *Flow) IsMendedByInOrder(x OrderException) bool {
 	return hasWatermark && !isOfOtherTimers && !sharesStore && f.isSortedAgain(x)
 }
 
-// isDelay reports whether the records of the node only come later than their places.
-func (x OrderException) isDelay() bool { return x.Why == HeldResults || x.Why == PeriodicTimers }
+// TimingOf returns what a node leaves to timing even if its records are in order, or 0.
+func (f *Flow) TimingOf(n *Node) Disorder {
+	switch {
+	case n.Holds == UntilCommit, n.Holds != HoldsNothing && n.SendsUpdates():
+		return MergedUpdates
+	case n.SetsTime && slices.ContainsFunc(f.Downstream(nil, n), f.goesByClock):
+		return EarlierTimes
+	}
+	return 0
+}
+
+// goesByClock reports whether a node closes windows, fires timers, or meets entries that expire.
+func (f *Flow) goesByClock(n *Node) bool {
+	expires := func(m *Node) bool { return f.TTLOf(m) > 0 }
+	findsExpiring := func(store string) bool { return slices.ContainsFunc(f.Writers[store], expires) }
+	hasClock := n.Order == ClockOrder || n.Holds == UntilEventTime || f.StoreOf(n).HasRetention()
+	return hasClock || expires(n) || slices.ContainsFunc(n.Lookups, findsExpiring)
+}
+
+// IsDelay reports whether the records of the node only come later than their places.
+func (x OrderException) IsDelay() bool { return x.Why == HeldResults || x.Why == PeriodicTimers }
 
 // delaysJoinAsOf reports whether the node finds the row of a result's time, whenever that result
 // comes.
-func (x OrderException) delaysJoinAsOf() bool { return x.isDelay() && x.Node.JoinsAsOf }
+func (x OrderException) delaysJoinAsOf() bool { return x.IsDelay() && x.Node.JoinsAsOf }
 
 // isAwaitedHistory reports whether a source only fills a versioned table, and all joins with that
 // wait for its watermark. Its order among other inputs does not matter then.

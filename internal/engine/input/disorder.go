@@ -57,10 +57,11 @@ func (qs *Queues) noteDisorder(q *queue, reached int64) (isOutOfOrder bool) {
 	if mayBeSlow && len(q.in.Deadlines) > 0 {
 		qs.checkDeadlines(q, passed, isOvertaken)
 	}
-	if q.in.Delay != graph.NoDelay || s.Time < 0 {
+	// Few processors have periodic timers, and a recomputation finds out which do.
+	if q.in.Delay > graph.MaybeTimers || s.Time < 0 {
 		return false
 	}
-	if s.Time < taken.latest {
+	if s.Time < taken.latest && q.in.Delay == graph.NoDelay {
 		q.behind++
 	}
 	// Once its time has come, a replay gives a record of the future a later place.

@@ -52,21 +52,11 @@ type Config struct {
 // Order says in which order the records of different partitions meet. With the zero Order, all are
 // taken by event time, and each is processed to the end before the next.
 type Order struct {
-	// MergesNothing sends what waits for a commit after each record.
+	// MergesNothing commits after each record, so that Hooks get each value that a row passes through.
 	MergesNothing bool
-	// Stage ranks the partitions of users' topics. Each stage is read before the next.
-	Stage func(Partition) int
-	// Rank makes the records of repartition topics wait. Each batch of them is delivered by rank.
-	// Their tasks also take a watermark in that order.
-	Rank func(Partition) int
 	// Disorder, unless it is 0, brings the watermarks up to date before a record that is at least so
 	// many ms behind its partition. The record is then as late as in a live application.
 	Disorder int64
-	// IsEager brings them up to date before each record at which something may be due. All partitions
-	// then count as read to their ends, as in an application that waits for its producers.
-	IsEager bool
-	// IsLazy does not bring them up to date on the way, as if a partition lagged far behind.
-	IsLazy bool
 	// FreesNewClocks lets a clock follow its watermark if the goal has no time for it. The operator
 	// then closes the windows of the past, although it has got no record in the application. The
 	// clock does not pass a backlog upstream.
@@ -84,11 +74,7 @@ type Hooks struct {
 	Output  func(topic string, r engine.Record) error
 	Sent    func(to *graph.Input, r engine.Record, from Origin)
 	Dropped func(drops.Drop, Origin)
-	// Retimed and Missed are those of engine.Env.
-	Retimed func(*graph.Node)
-	Missed  func(drops.Drop)
-	// Wrote gets the key of each record for a user's topic, with its task.
-	Wrote func(sub *graph.Sub, partition int32, topic string, key []byte)
+	Missed  func(drops.Drop) // as in engine.Env
 	// Produced is Output with the partition, which is -1 if any will do.
 	Produced func(topic string, partition int32, r engine.Record) error
 	// Queued gets each record of a sorted topic, and the first offset there that is not done.
@@ -102,7 +88,7 @@ func Open(c Config) (*Replay, error) {
 	r := &Replay{Config: c, queues: make(map[string][]*queue), reached: order.Unordered().Place}
 	r.group = Group{App: c.Env.App, Graph: c.Graph, Count: c.Env.Partitions, End: r.end, Limit: r.limit,
 		Offsets: make(map[Partition]Offset)}
-	r.group.Surveyor = progress.Surveyor{Plan: progress.New(c.plannedGraph(), r.tasksOf), MaxAhead: c.Env.MaxAhead}
+	r.group.Surveyor = progress.Surveyor{Plan: progress.New(c.Graph, r.tasksOf), MaxAhead: c.Env.MaxAhead}
 	r.reach(order.Unordered().Place)
 	maps.Copy(r.group.Offsets, c.Offsets)
 	r.Env.Budget, r.Env.Globals = state.NewBudget(c.Memory/4), make(map[string]*global.Table)
@@ -147,7 +133,7 @@ func (r *Replay) openTask(sub *graph.Sub, partition int32) error {
 	t := &running{replay: r, index: notInHeap, byInput: make([]*queue, len(sub.Inputs))}
 	env := r.Env
 	env.Output = t
-	env.Retimed, env.Missed = r.Retimed, r.Missed
+	env.Missed = r.Missed
 	if r.Dropped != nil {
 		env.Dropped = func(d drops.Drop) { r.Dropped(d, t.origin()) }
 	}
@@ -167,18 +153,12 @@ func (r *Replay) openTask(sub *graph.Sub, partition int32) error {
 		q := &queue{Partition: Partition{in.Full(env.App), partition}, task: t, input: i}
 		if t.byInput[i] = q; in.Repartition {
 			t.internal, r.queues[q.Topic] = append(t.internal, q), append(r.queues[q.Topic], q)
-			if r.Order.Rank != nil {
-				q.rank = r.Order.Rank(q.Partition)
-			}
 		} else if !in.IsInternal() {
 			t.sources = append(t.sources, q)
 			if t.Inputs().PartitionTime(i) < 0 { // else the offset of the savepoint has the load
 				t.Inputs().LoadUpTo(i, r.Loads[q.Partition])
 			}
 			t.Add(i, nil, r.Ranges[q.Partition].From, -1)
-			if r.Order.Stage != nil {
-				q.rank = r.Order.Stage(q.Partition)
-			}
 		}
 	}
 	return nil

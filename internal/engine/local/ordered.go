@@ -13,17 +13,6 @@ import (
 // The replay of an ordered topology needs no frontier. It sees all queues, and always runs the task
 // that has the least place.
 
-// plannedGraph returns the graph by which the tasks go. An Order that ranks partitions asks what
-// happens where order is lost, and clocks that follow places would find most records late there.
-func (c *Config) plannedGraph() *graph.Graph {
-	g := *c.Graph
-	g.IsOrdered = g.IsOrdered && !c.Order.RanksPartitions()
-	return &g
-}
-
-// RanksPartitions reports whether records meet in another order than that of their times.
-func (o *Order) RanksPartitions() bool { return o.Stage != nil || o.Rank != nil }
-
 func (r *Replay) isOrdered() bool { return r.group.Surveyor.Plan.IsOneLog() }
 
 // loadSorted fills the queues of sorted topics from the savepoint. Their records wait there, since
@@ -57,7 +46,7 @@ func (r *Replay) sendUnsorted(in *graph.Input) error {
 	return r.Unread(in, func(partition int32, rec *engine.Record) error {
 		q := queues[partition]
 		rec.RemoveStamp()
-		r.send(q, *rec, Origin{Due: q.task.Inputs().PartitionTime(q.input)})
+		r.send(q, *rec, Origin{})
 		return r.finish()
 	})
 }
@@ -133,7 +122,7 @@ func (r *Replay) reach(p order.Place) {
 func (r *Replay) readRest() error {
 	for before := int64(-1); r.isOrdered() && !r.isCutShort && r.steps > before; {
 		before = r.steps
-		if err := r.read(0); err != nil {
+		if err := r.read(); err != nil {
 			return err
 		}
 	}

@@ -13,12 +13,8 @@ import (
 type Origin struct {
 	*Partition // nil if time has caused the record, or if it was on its way at the savepoint
 	Offset     int64
-	// Due is the event time that the partition had reached, in ms. No watermark was later.
-	Due int64
 	// IsKept is set if the record has waited in an operator, and the one at Offset has released it.
 	IsKept bool
-	// Lag is by how many ms any record so far was at most behind its partition.
-	Lag int64
 }
 
 // running is a task of a Replay.
@@ -32,8 +28,6 @@ type running struct {
 	head                       int64       // event time of the next record of its sources
 	place                      order.Place // of its next record, when byHead last asked
 	index                      int         // in Replay.heads
-	due                        int64       // the earliest event time in its agenda, if hasDue
-	hasDue                     bool
 	caps                       caps
 
 	taken map[taken]Origin // of the records whose calls may be under way; nil if calls block
@@ -44,7 +38,6 @@ type queue struct {
 	Partition
 	task  *running
 	input int
-	rank  int // see Order
 
 	limit int64 // of a source: how far it is read now
 
@@ -64,7 +57,6 @@ type sent struct {
 // outbox has the records on their way. The garbage collector frees a chunk when all are processed.
 type outbox struct {
 	list  []sent
-	bytes int64
 	chunk []byte
 }
 
@@ -76,7 +68,7 @@ func (o *outbox) keep(b []byte) []byte {
 		o.chunk = make([]byte, 0, max(64<<10, len(b)))
 	}
 	at := len(o.chunk)
-	o.chunk, o.bytes = append(o.chunk, b...), o.bytes+int64(len(b))
+	o.chunk = append(o.chunk, b...)
 	return slices.Clip(o.chunk[at:])
 }
 
@@ -88,14 +80,14 @@ func (t *running) origin() (o Origin) {
 	rec := t.Current().Rec()
 	if rec.Input < 0 {
 		o = t.last
-		o.Due, o.IsKept = t.Clocks().StreamTime(), o.IsKept || !t.replay.isPreparing
+		o.IsKept = o.IsKept || !t.replay.isPreparing
 		return o
 	}
 	q := t.byInput[rec.Input]
 	if first, ok := t.taken[taken{rec.Input, rec.Offset}]; ok {
 		o = first
 	} else if !t.Sub.Inputs[rec.Input].Repartition {
-		o = Origin{Partition: &q.Partition, Offset: rec.Offset, Due: t.Inputs().PartitionTime(rec.Input)}
+		o = Origin{Partition: &q.Partition, Offset: rec.Offset}
 	} else if i := rec.Offset - q.first; i >= 0 && i < int64(len(q.origins)) {
 		o = q.origins[i]
 	}
@@ -111,16 +103,13 @@ func (t *running) Emit(topic string, partition int32, key, value []byte, at int6
 			partition = t.Partition % int32(len(to))
 		}
 		r.send(to[partition], rec, t.origin())
-	} else if err := r.output(&t.Task, topic, partition, rec); err != nil {
+	} else if err := r.output(topic, partition, rec); err != nil {
 		current.Fatal(err) // no policy may skip the record for this
 	}
 	return nil
 }
 
-func (h *Hooks) output(from *Task, topic string, partition int32, rec engine.Record) (err error) {
-	if h.Wrote != nil {
-		h.Wrote(from.Sub, from.Partition, topic, rec.Key)
-	}
+func (h *Hooks) output(topic string, partition int32, rec engine.Record) (err error) {
 	if h.Output != nil {
 		err = h.Output(topic, rec)
 	}
@@ -131,7 +120,7 @@ func (h *Hooks) output(from *Task, topic string, partition int32, rec engine.Rec
 }
 
 func (r *Replay) send(to *queue, rec engine.Record, from Origin) {
-	if from.Lag = r.lag; r.Sent != nil {
+	if r.Sent != nil {
 		r.Sent(to.task.Sub.Inputs[to.input], rec, from)
 	}
 	o := &r.outbox
@@ -139,7 +128,7 @@ func (r *Replay) send(to *queue, rec engine.Record, from Origin) {
 	for i := range rec.Headers {
 		rec.Headers[i].Value = o.keep(rec.Headers[i].Value)
 	}
-	o.list, o.bytes = append(o.list, sent{rec, to, from}), o.bytes+150
+	o.list = append(o.list, sent{rec, to, from})
 }
 
 // deliver gives a record to its task.
@@ -166,38 +155,33 @@ func (q *queue) add(rec *engine.Record) (err error) {
 	return err
 }
 
-// post delivers the outbox, unless the order makes it wait and there is room.
+// post delivers the outbox.
 func (r *Replay) post() error {
 	o := &r.outbox
-	if r.Order.Rank == nil {
-		for i := range o.list {
-			if err := r.deliver(&o.list[i]); err != nil {
-				return err
-			}
+	for i := range o.list {
+		if err := r.deliver(&o.list[i]); err != nil {
+			return err
 		}
-		o.list = o.list[:0]
-	} else if o.bytes > r.Memory/32 && !r.isFlushing {
-		return r.flush()
 	}
+	o.list = o.list[:0]
 	return nil
 }
 
-// flush processes all that is on its way.
+// flush processes what was sent outside a step, as by a commit, before the tasks that are ready.
 func (r *Replay) flush() error {
-	waiting := r.ready // their steps would fill the outbox again
-	r.isFlushing, r.ready = true, nil
-	defer func() { r.isFlushing, r.ready = false, waiting }()
+	waiting := r.ready
+	r.ready = nil
 	for o := &r.outbox; len(o.list) > 0; {
 		batch := o.list
-		o.list, o.bytes = nil, 0
-		slices.SortStableFunc(batch, func(a, b sent) int { return cmp.Compare(a.to.rank, b.to.rank) })
+		o.list = nil
 		for i := range batch {
 			if err := cmp.Or(r.deliver(&batch[i]), r.drain()); err != nil {
 				return err
 			}
 		}
 	}
-	return nil
+	r.ready = waiting
+	return r.drain()
 }
 
 // next fills the queues of a task's sources, and returns the one with the earliest record, or nil.

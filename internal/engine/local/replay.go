@@ -1,7 +1,6 @@
 package local
 
 import (
-	"cmp"
 	"container/heap"
 	"context"
 	"maps"
@@ -28,16 +27,14 @@ type Replay struct {
 	ready    []*running // a stack, so that downstream tasks go first and queues stay short
 	heads    byHead
 	goal     Goal
-	lag      int64       // see Origin.Lag
-	newest   int64       // event time of the records of sources
 	reached  order.Place // see reach
 
 	callEnded chan struct{} // nil if calls block
 
-	steps, commits, committedAt       int64
-	hasBegun, isFlushing, isPreparing bool
-	isCutShort                        bool // see Goal.Before
-	isEnding                          bool // all sources are read up to the goal
+	steps, commits, committedAt int64
+	hasBegun, isPreparing       bool
+	isCutShort                  bool // see Goal.Before
+	isEnding                    bool // all sources are read up to the goal
 }
 
 // Goal says how far a Replay goes.
@@ -66,17 +63,8 @@ func (r *Replay) Advance(to Goal) error {
 	if err := r.pursue(false); err != nil {
 		return err
 	}
-	stages := []int{0}
-	for _, t := range r.tasks {
-		for _, q := range t.sources {
-			stages = append(stages, q.rank)
-		}
-	}
-	slices.Sort(stages)
-	for _, stage := range slices.Compact(stages) {
-		if err := r.read(stage); err != nil {
-			return err
-		}
+	if err := r.read(); err != nil {
+		return err
 	}
 	if err := r.readRest(); err != nil {
 		return err
@@ -130,13 +118,11 @@ func (r *Replay) limit(p Partition) int64 {
 	return r.goal.Offsets[p]
 }
 
-// read processes the sources of a stage in the order of event time.
-func (r *Replay) read(stage int) error {
+// read processes the sources in the order of event time.
+func (r *Replay) read() error {
 	for _, t := range r.tasks {
 		for _, q := range t.sources {
-			if q.rank == stage {
-				q.limit = r.goal.Offsets[q.Partition]
-			}
+			q.limit = r.goal.Offsets[q.Partition]
 		}
 	}
 	if err := r.begin(); err != nil {
@@ -205,49 +191,17 @@ func (r *Replay) take(q *queue) error {
 		return r.drain()
 	}
 	behind := t.Inputs().PartitionTime(q.input) - t.head
-	r.lag = max(r.lag, behind)
 	// Input that is all out of order must not cause a commit for each record.
 	mayBeLate := r.Order.Disorder > 0 && behind >= r.Order.Disorder && r.commits < 1000+r.steps/1000
-	isDue, err := r.isDue()
-	if err == nil && (mayBeLate || isDue || !r.Order.IsLazy && r.steps-r.committedAt >= commitEvery) {
-		r.group.IsCaughtUp = r.Order.IsEager
-		_, err = r.commit()
-		r.group.IsCaughtUp = false
+	if mayBeLate || r.steps-r.committedAt >= commitEvery {
+		if _, err := r.commit(); err != nil {
+			return err
+		}
 	}
-	if place.Time >= 0 { // loaded rows make nothing due
-		r.newest = max(r.newest, t.head)
-	}
-	if err == nil {
-		err = r.step(t)
-	}
-	if err != nil {
+	if err := r.step(t); err != nil {
 		return err
 	}
 	return r.drain()
-}
-
-// isDue reports whether the watermarks of an eager order may make something due. A commit before
-// each record would be too slow.
-func (r *Replay) isDue() (bool, error) {
-	for i := 0; r.Order.IsEager && i < len(r.tasks); i++ {
-		t := r.tasks[i]
-		if !t.hasDue {
-			agenda, err := engine.Inspect(t.Task.Task, clocks.View.Agenda)
-			if err != nil {
-				return false, err
-			}
-			t.due, t.hasDue = engine.Never, true
-			for _, p := range agenda {
-				if !p.Kind.IsOnWall() && p.Kind != clocks.CallResults {
-					t.due = min(t.due, p.Due)
-				}
-			}
-		}
-		if t.due <= r.newest {
-			return true, nil
-		}
-	}
-	return false, nil
 }
 
 func (r *Replay) wake(t *running) {
@@ -280,9 +234,7 @@ func (r *Replay) drain() error {
 func (r *Replay) finish() (err error) {
 	for hasCalls := true; err == nil && hasCalls; {
 		for err == nil && len(r.ready)+len(r.outbox.list) > 0 {
-			if err = r.flush(); err == nil {
-				err = r.drain()
-			}
+			err = r.flush()
 		}
 		if err == nil {
 			hasCalls, err = r.awaitResults()
@@ -306,8 +258,13 @@ func (r *Replay) step(t *running) error {
 }
 
 func (r *Replay) stepped(t *running) error {
-	if t.hasDue = false; r.Step != nil || r.Order.MergesNothing {
+	if r.Step != nil || r.Order.MergesNothing {
 		if err := r.prepare(t); err != nil {
+			return err
+		}
+	}
+	if r.Order.MergesNothing {
+		if err := t.Flush(t.write); err != nil {
 			return err
 		}
 	}
@@ -329,7 +286,7 @@ func (r *Replay) stepped(t *running) error {
 }
 
 func (r *Replay) prepare(t *running) error {
-	r.isPreparing, t.hasDue = true, false
+	r.isPreparing = true
 	defer func() { r.isPreparing = false }()
 	return t.Prepare()
 }
@@ -402,17 +359,8 @@ func (r *Replay) commit() (didWork bool, err error) {
 			r.wake(t)
 		}
 	}
-	slices.SortStableFunc(r.ready, func(a, b *running) int { return cmp.Compare(b.rank(), a.rank()) })
 	err = r.finish()
 	return didWork || r.steps > before, err
-}
-
-// rank is that of a task's first repartition topic.
-func (t *running) rank() int {
-	if len(t.internal) == 0 {
-		return 0
-	}
-	return t.internal[0].rank
 }
 
 // settle commits until no clock moves.
@@ -427,9 +375,6 @@ func (r *Replay) settle() error {
 func (r *Replay) end(p Partition) int64 {
 	if all := r.queues[p.Topic]; all != nil {
 		return all[p.Number].task.Inputs().Position(all[p.Number].input)
-	}
-	if r.group.IsCaughtUp {
-		return max(0, r.group.Offsets[p].Next)
 	}
 	return r.Ranges[p].End
 }

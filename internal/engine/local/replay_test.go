@@ -54,27 +54,24 @@ func config(t *testing.T) (local.Config, local.Goal) {
 }
 
 func TestReplayKeepsItsOrderAndItsMemory(t *testing.T) {
-	backward := func(p local.Partition) int { return -int(p.Number) }
-	for want, order := range map[[2]string]local.Order{{"01", "10"}: {}, {"10", "10"}: {Stage: backward, Rank: backward}} {
-		c, goal := config(t)
-		var r *local.Replay
-		var right, queued, mostQueued, mostUsed int64
-		c.Order = order
-		c.Sent = func(*graph.Input, engine.Record, local.Origin) { queued++ }
-		c.Output = func(_ string, rec engine.Record) error {
-			if key, _ := strconv.Atoi(string(rec.Key)); string(rec.Value) == want[key%2] {
-				right++
-			}
-			queued, mostQueued, mostUsed = queued-1, max(mostQueued, queued), max(mostUsed, r.Env.Budget.Used())
-			return nil
+	want := [2]string{"01", "10"}
+	c, goal := config(t)
+	var r *local.Replay
+	var right, queued, mostQueued, mostUsed int64
+	c.Sent = func(*graph.Input, engine.Record, local.Origin) { queued++ }
+	c.Output = func(_ string, rec engine.Record) error {
+		if key, _ := strconv.Atoi(string(rec.Key)); string(rec.Value) == want[key%2] {
+			right++
 		}
-		r, err := local.Open(c)
-		if err == nil {
-			err = errors.Join(r.Advance(goal), r.Close())
-		}
-		if err != nil || right != keys || mostQueued > 1000 || mostUsed > memory/2 {
-			t.Errorf("%v: %d right keys, %d queued records, %d bytes of state; %v", want, right, mostQueued, mostUsed, err)
-		}
+		queued, mostQueued, mostUsed = queued-1, max(mostQueued, queued), max(mostUsed, r.Env.Budget.Used())
+		return nil
+	}
+	r, err := local.Open(c)
+	if err == nil {
+		err = errors.Join(r.Advance(goal), r.Close())
+	}
+	if err != nil || right != keys || mostQueued > 1000 || mostUsed > memory/2 {
+		t.Errorf("%d right keys, %d queued records, %d bytes of state; %v", right, mostQueued, mostUsed, err)
 	}
 }
 
@@ -144,79 +141,6 @@ func TestTimerBeforeARecordDoesNotMoveItsTaskAhead(t *testing.T) {
 	}
 	if want := []int64{100, 200, 300, 500, 1000}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("results at %v, want %v; %v", got, want, err)
-	}
-}
-
-// All rows have one key, so each commit between them shows as a record of the changelog.
-func TestNewerRowsCauseNoCommitsInAnEagerOrder(t *testing.T) {
-	b, text := topology.NewUnordered(), serde.String()
-	b.Stream(topology.NewTopic("rows", text, text)).GroupByKey().
-		Reduce("rows", store.FiniteKeys(1), func(a, b string) string { return a + b })
-	in := topology.NewTopic("in", text, text).TimedBy(func(_, _ string) time.Time { return time.UnixMilli(1) })
-	b.Stream(in).Process("alarm", func() *alarm { return new(alarm) }, alarms)
-	top, err := b.Build()
-	if err != nil {
-		t.Fatal(err)
-	}
-	times := map[local.Partition][]int64{{Topic: "in"}: {1000, 3000}, {Topic: "rows"}: {2001, 2002, 2003, 2004}}
-	c, _ := config(t)
-	c.Graph, c.Ranges = graph.GraphOf(top), make(map[local.Partition]local.Range)
-	c.Order = local.Order{IsEager: true, Rows: []string{"rows"}, Streams: []string{"in"}}
-	goal := local.Goal{Offsets: make(map[local.Partition]int64)}
-	for p, all := range times {
-		c.Ranges[p], goal.Offsets[p] = local.Range{End: int64(len(all))}, int64(len(all))
-	}
-	c.Fetch = func(p local.Partition, r local.Range) ([]engine.Record, int64, error) {
-		rec := engine.Record{Key: []byte("k"), Value: []byte("set"), Time: times[p][r.From], Offset: r.From}
-		return []engine.Record{rec}, r.From + 1, nil
-	}
-	var got []int64
-	c.Row = func(_ int32, d *state.Decl, _, _ []byte, at int64) error {
-		if d.Name == "rows" {
-			got = append(got, at)
-		}
-		return nil
-	}
-	r, err := local.Open(c)
-	if err == nil {
-		err = errors.Join(r.Advance(goal), r.Close())
-	}
-	if want := []int64{2004}; err != nil || !slices.Equal(got, want) {
-		t.Errorf("rows were committed at %v, want %v; %v", got, want, err)
-	}
-}
-
-// Each task holds an early record, and one watermark makes both due.
-func TestRankOrdersWhatAWatermarkMakesDue(t *testing.T) {
-	b, text := topology.NewUnordered(), serde.String()
-	b.Stream(topology.NewTopic("in", text, text)).Repartition("moved").InOrder("order", time.Second).
-		To(topology.NewTopic("out", text, text))
-	top, err := b.Build()
-	if err != nil {
-		t.Fatal(err)
-	}
-	sent := make(map[int]string)
-	for _, sign := range []int{1, -1} {
-		c, goal := config(t)
-		for p := range c.Ranges {
-			c.Ranges[p], goal.Offsets[p] = local.Range{End: 2}, 2
-		}
-		c.Graph, c.Order.Rank = graph.GraphOf(top), func(p local.Partition) int { return sign * int(p.Number) }
-		c.Fetch = func(p local.Partition, _ local.Range) ([]engine.Record, int64, error) {
-			key := []byte{"ad"[p.Number]} // which stays in its partition
-			return []engine.Record{{Key: key, Value: key, Time: 1}, {Key: key, Value: key, Time: 9000, Offset: 1}}, 2, nil
-		}
-		c.Output = func(_ string, rec engine.Record) error { sent[sign] += string(rec.Key); return nil }
-		r, err := local.Open(c)
-		if err == nil {
-			err = errors.Join(r.Advance(goal), r.Close())
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	if sent[1] != "ad" || sent[-1] != "da" {
-		t.Errorf("by rank it has sent %q, and against it %q", sent[1], sent[-1])
 	}
 }
 

@@ -41,13 +41,12 @@ func (r *Replay) takeRows(a *awaited, next *queue) error {
 		}
 		until = min(until, q.timestamp())
 	}
-	newest := r.newest // rows make nothing due, since no watermark passes the streams
 	a.oldest = math.MaxInt64
 	for _, q := range a.rows {
 		row, err := q.task.next()
 		for err == nil && row != nil && q.timestamp() <= until {
 			err = r.take(q)
-			if r.newest = newest; err == nil {
+			if err == nil {
 				row, err = q.task.next()
 			}
 		}

@@ -106,7 +106,7 @@ func (s *Scope) storeObstacle() string {
 				return fmt.Sprintf("store %q is restored from topic %s, and has no changelog to replace", d.Name, d.Source)
 			case d.Layout.Form == state.ByVersion:
 				return fmt.Sprintf("store %q is versioned", d.Name)
-			case !slices.ContainsFunc(nodes, sendsUpdates):
+			case !slices.ContainsFunc(nodes, (*graph.Node).SendsUpdates):
 				return fmt.Sprintf("store %q is no aggregate, table or ranking", d.Name)
 			}
 		}
@@ -129,12 +129,11 @@ func (s *Scope) sinkObstacle() string {
 // corrects.
 func getsUpdates(sink *graph.Node) bool {
 	return slices.ContainsFunc(sink.Parents, func(n *graph.Node) bool {
-		return sendsUpdates(n) || n.Sends == graph.EachUpdate
+		return n.SendsUpdates() || n.Sends == graph.EachUpdate
 	})
 }
 
-func sendsUpdates(n *graph.Node) bool { return n.Sends == graph.Updates }
-func isProcessor(n *graph.Node) bool  { return n.IsProcessor }
+func isProcessor(n *graph.Node) bool { return n.IsProcessor }
 
 func filter(all []*graph.Node, keeps func(*graph.Node) bool) []*graph.Node {
 	return slices.DeleteFunc(slices.Clone(all), func(n *graph.Node) bool { return !keeps(n) })

@@ -86,13 +86,13 @@ func (o *offsetCheck) removedAt(s suspect) int64 {
 // because its rows replace themselves.
 func (o *offsetCheck) accumulates(in *graph.Input) bool {
 	flow := graph.NewFlow(graph.Parents|graph.Repartitions, o.graph.Subs...)
-	replaces := func(n *graph.Node) bool {
+	needs := flow.Histories(in.Node)
+	merges := func(n *graph.Node) bool { return n.Sends == graph.Events && len(n.Parents) > 1 }
+	return slices.ContainsFunc(flow.Downstream(nil, in.Node), func(n *graph.Node) bool {
 		// After a merge, old records would overwrite the newer rows of another input.
-		isMerged := slices.ContainsFunc(flow.Upstream(nil, n), func(x *graph.Node) bool { return len(flow.Before[x]) > 1 })
-		return n.ReplacesRows && !isMerged
-	}
-	reached := flow.Downstream(replaces, in.Node)
-	return slices.ContainsFunc(reached, func(n *graph.Node) bool { return n.WrittenStore != "" && !replaces(n) })
+		overwrites := n.ReplacesRows && slices.ContainsFunc(flow.Upstream(nil, n), merges)
+		return overwrites || n.WrittenStore != "" && needs[n] == graph.EachRecord
+	})
 }
 
 // wouldRepeat reports whether an input that comes back would count records from before its removal

@@ -12,25 +12,36 @@ const module = "github.com/kolkstreams/kolk"
 
 // Describe returns the version of kolk's module, which is a tag or ends with a commit, and the
 // program's own commit, as far as Go has stamped them into the binary.
-func Describe() string { return description() }
+func Describe() string { return describe(read()) }
 
-var description = sync.OnceValue(func() string {
+// Stamp returns the program's own commit. It is empty if Go has stamped none into the binary.
+func Stamp() string { return stamp(read()) }
+
+var read = sync.OnceValue(func() *debug.BuildInfo {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
-		info = new(debug.BuildInfo)
+		return new(debug.BuildInfo)
 	}
-	return describe(info)
+	return info
 })
 
 func describe(info *debug.BuildInfo) string {
 	text := "module " + cmp.Or(moduleVersion(info), "unknown")
-	if commit := setting(info, "vcs.revision"); commit != "" {
-		text += ", program at commit " + commit
-	}
-	if setting(info, "vcs.modified") == "true" {
-		text += " with local changes"
+	if setting(info, "vcs.revision") != "" {
+		text += ", program at " + stamp(info)
 	}
 	return text
+}
+
+func stamp(info *debug.BuildInfo) string {
+	commit := setting(info, "vcs.revision")
+	switch {
+	case commit != "" && setting(info, "vcs.modified") == "true":
+		return "commit " + commit + " with local changes"
+	case commit != "":
+		return "commit " + commit
+	}
+	return ""
 }
 
 func moduleVersion(info *debug.BuildInfo) string {

@@ -105,7 +105,7 @@ func (x *correction) downstream(flow *graph.Flow, nodes []*graph.Node) (all, str
 		for _, d := range sub.Stores {
 			isReached := slices.ContainsFunc(flow.Writers[d.Name], func(n *graph.Node) bool { return slices.Contains(nodes, n) })
 			if isReached && !x.changes(d) && !d.Derived {
-				if all = append(all, "store "+d.Name); !sub.Tables[d.Name].IsDerived && takesEvents(flow, d) {
+				if all = append(all, "store "+d.Name); !sub.Tables[d.Name].IsDerived && getsStream(flow, d) {
 					streamFed = append(streamFed, "store "+d.Name)
 				}
 			}
@@ -120,8 +120,8 @@ func (x *correction) downstream(flow *graph.Flow, nodes []*graph.Node) (all, str
 	return slices.Compact(all), streamFed
 }
 
-// takesEvents reports whether the operator of a store gets anything but the updates of tables.
-func takesEvents(flow *graph.Flow, d *state.Decl) bool {
+// getsStream reports whether the operator of a store gets anything but the updates of tables.
+func getsStream(flow *graph.Flow, d *state.Decl) bool {
 	isOutside := func(n *graph.Node) bool { return !slices.Contains(n.Together, d.Name) }
 	return slices.ContainsFunc(flow.Upstream(isOutside, flow.Writers[d.Name]...), func(n *graph.Node) bool {
 		return isOutside(n) && n.Sends != graph.Updates

@@ -298,6 +298,8 @@ type Ack struct {
 	// Reopens is set if such a task has stopped for a backfill, and runs exactly-once. 0.4.0 never
 	// sets it.
 	Reopens bool `json:",omitzero"`
+	// Build is then buildinfo.Stamp of its instance. 0.7.0 never sets it.
+	Build string `json:",omitzero"`
 }
 
 // Sorting has what a command needs to find a Request.Until for two versions.

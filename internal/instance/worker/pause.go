@@ -9,6 +9,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
+	"github.com/kolkstreams/kolk/internal/instance/buildinfo"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
 
@@ -273,6 +274,9 @@ func (t *Task) acknowledge() (err error) {
 		ack.Between, ack.Outputs = w.env.Graph.Between(), w.env.Graph.OutputsBehind(t.sub.Nodes...)
 		ack.Chosen, ack.Sorting = t.Drops().Chosen(), t.sorting()
 		ack.Reopens = w.pausing.order.HasBackfill() && !t.Env().KeepsAborted
+		if ack.Reopens {
+			ack.Build = buildinfo.Stamp()
+		}
 		if ack.Clocks, err = t.StoreClocks(compared); err != nil {
 			return err
 		}

@@ -403,6 +403,6 @@ func TestSessionsThatFollowACutOneWithoutAPauseAreInDoubt(t *testing.T) {
 		w.sendAt("busy", 0, 10, 20, 30, 40, 50, 60, 70, 80, 90, 100, 110, 120, 130, 140, 150, 160, 170, 400, 500)
 		w.expireFirst()
 		w.exits(verbs.CannotTell, "reconcile --topic app.finals", "retention has removed records of usage")
-		w.exits(0, "backfill s", "Warning: if a key of s has not paused since then")
+		w.exits(verbs.Negative, execute+"s", "a key has not paused since", "--start")
 	})
 }

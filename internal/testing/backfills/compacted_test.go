@@ -3,17 +3,17 @@
 package backfills
 
 import (
-	"strings"
+	"fmt"
 	"testing"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 )
 
 // The last records of a compacted topic give the right rows, but other updates on the way there.
-func TestPastEventsOfACompactedTableGetAWarning(t *testing.T) {
-	const warning = "Warning: output app.finals may get wrong results if compaction has removed records of levels."
+func TestPastEventsOfACompactedTableAreRefused(t *testing.T) {
 	type (
 		table  = topology.Table[string, int64]
 		stream = topology.Stream[string, int64]
@@ -32,25 +32,21 @@ func TestPastEventsOfACompactedTableGetAWarning(t *testing.T) {
 	for name, c := range map[string]struct {
 		events  func(table) stream
 		policy  string
-		warns   bool
-		isRight bool // the topic has all past events already, so none may be sent
+		refuses bool
 	}{
-		"changes":                    {events: steps, policy: "compact", warns: true},
-		"changes without compaction": {events: steps, policy: "delete", isRight: true},
-		"changes that ignore the old row": {policy: "compact", warns: true, isRight: true, events: func(s table) stream {
-			return s.Changes(func(_ string, c topology.Change[int64]) int64 { return *c.New })
-		}},
-		"some updates of a join": {policy: "compact", warns: true, events: func(s table) stream {
+		"changes":                    {events: steps, policy: "compact", refuses: true},
+		"changes without compaction": {events: steps, policy: "delete"},
+		"some updates of a join": {policy: "compact", refuses: true, events: func(s table) stream {
 			return s.Join(s.MapValues(double), func(a, b int64) int64 { return a + b }).Stream().Filter(isPositive)
 		}},
-		"some updates of a count": {policy: "compact", warns: true, events: func(s table) stream {
+		"some updates of a count": {policy: "compact", refuses: true, events: func(s table) stream {
 			counts := s.GroupBy(func(_ string, n int64) (string, int64) { return "all", n }).Count("counts", few)
 			return counts.Stream().Filter(isPositive)
 		}},
-		"some updates that change a row": {policy: "compact", warns: true, events: func(s table) stream {
+		"some updates that change a row": {policy: "compact", refuses: true, events: func(s table) stream {
 			return s.SkipUnchanged().Stream().Filter(isPositive)
 		}},
-		"filters and maps": {policy: "compact", isRight: true, events: func(s table) stream {
+		"filters and maps": {policy: "compact", events: func(s table) stream {
 			s.Store()
 			return s.MapValues(double).Stream().Filter(isPositive)
 		}},
@@ -67,50 +63,63 @@ func TestPastEventsOfACompactedTableGetAWarning(t *testing.T) {
 			w.Compact()
 			checkKept := w.keeps("app.finals")
 			const past = "s --send-past app.finals"
-			expect := func(line string, warns bool, part string) {
-				code, text := w.command(w.T.Context(), line)
-				if code != 0 || strings.Contains(text, warning) != warns || !strings.Contains(text, part) {
-					w.T.Errorf("%s exits with %d; want 0, %q and a warning: %v\n%s", line, code, part, warns, text)
-				}
+			w.exits(0, execute+"s", "The stores are replaced.")
+			if c.refuses {
+				w.exits(verbs.Negative, execute+past, "compaction may have removed records of levels", "--start")
+			} else {
+				w.exits(0, execute+past, "Records sent to app.finals: 0.")
 			}
-			expect("backfill "+past, c.warns, "gets the past results")
-			expect(execute+"s", false, "The stores are replaced.")
 			checkKept()
-			if c.isRight {
-				expect(execute+past, c.warns, "Records sent to app.finals: 0.")
-			}
 		})
 	}
 }
 
 // A table of events has the right rows only if the last record of each key gives its last event.
-func TestTableOfTheEventsOfACompactedTableGetsAWarning(t *testing.T) {
-	const warning = "Warning: store last may get wrong results if compaction has removed records of levels."
+func TestBackfillDeletesNoRightRowAfterCompaction(t *testing.T) {
 	type stream = topology.Stream[string, int64]
 	levels := topology.NewTopic("levels", serde.String(), serde.JSON[int64]())
+	low := func(b build) stream { return b.Stream(levels).Filter(func(_ string, n int64) bool { return n < 3 }) }
 	for name, c := range map[string]struct {
-		events func(b build) stream
-		warns  bool
+		events      func(b build) stream
+		isCompacted bool
+		code        int
+		says        string
 	}{
-		"changes": {warns: true, events: func(b build) stream {
-			return b.Table("s", levels, few).Changes(func(_ string, c topology.Change[int64]) int64 { return *c.New })
-		}},
-		"a filter": {warns: true, events: func(b build) stream {
-			return b.Stream(levels).Filter(func(_ string, n int64) bool { return n < 3 })
-		}},
-		"a map": {events: func(b build) stream {
+		"a filter":              {low, true, 0, "Rows of last that were kept, although the recomputation differs: 1."},
+		"a filter, and no gaps": {low, false, 0, "last 0 0 0 2"},
+		"a filter, and a count": {low, true, verbs.Negative, "compaction may have removed"},
+		"a map": {func(b build) stream {
 			return b.Stream(levels).MapValues(func(n int64) int64 { return 2 * n })
-		}},
+		}, true, 0, "last 0 0 0 2"},
+		"a new key": {func(b build) stream {
+			return b.Stream(levels).SelectKey(func(_ string, n int64) string { return fmt.Sprint(n) })
+		}, true, verbs.Negative, "compaction may have removed"},
+		"changes": {func(b build) stream {
+			return b.Table("s", levels, few).Changes(func(_ string, c topology.Change[int64]) int64 { return *c.New })
+		}, true, verbs.Negative, "compaction may have removed"},
 	} {
-		inWorld(t, name, func(b build) { c.events(b).ToTable("last", few).Store() }, func(w *world) {
+		inWorld(t, name, func(b build) {
+			last := c.events(b).ToTable("last", few)
+			last.Store()
+			last.To(topology.NewTopic(b.app+".table", serde.String(), serde.JSON[int64]()))
+			if name == "a filter, and a count" {
+				last.GroupBy(func(_ string, n int64) (string, int64) { return "all", n }).Count("counts", few)
+			}
+		}, func(w *world) {
 			w.Create("levels", 1, "cleanup.policy", "compact")
 			w.deploy(false)
-			w.Send("levels", "a=1", "b=2", "a=4")
-			w.Wait(5 * time.Second)
-			w.Compact()
-			code, text := w.command(w.T.Context(), execute+"last")
-			if code != 0 || strings.Contains(text, warning) != c.warns {
-				w.T.Errorf("backfill exits with %d; want 0 and a warning: %v\n%s", code, c.warns, text)
+			for _, record := range []string{"a=1", "a=4", "b=2"} { // the last one is never compacted
+				w.Send("levels", record)
+				w.Wait(5 * time.Second)
+			}
+			if c.isCompacted {
+				w.Compact()
+			}
+			checkKept := w.keeps("app.table")
+			w.exits(c.code, execute+"last", c.says)
+			checkKept()
+			if name == "a filter" {
+				w.exits(0, execute+"last --allow-missing-history", "last 0 0 1 1", "Records sent to app.table: 1.")
 			}
 		})
 	}

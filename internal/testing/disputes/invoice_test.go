@@ -52,6 +52,7 @@ func (w *world) bill(declare job, pricedAt time.Duration) {
 func TestExplainComparesAnExpiredWindowWithWhatWasSent(t *testing.T) {
 	for _, send := range []func(hours){sendFinals, sendUpdates} {
 		inWorld(t, func(w *world) {
+			w.maxDelay = time.Millisecond
 			right := billing(prices, 1, send)
 			w.bill(right, -300*time.Hour)
 			w.command(0, right, disputed, "2 changes", "topic invoices has the same results")
@@ -70,14 +71,11 @@ func TestExplainSaysThatItHasNotComparedAWindow(t *testing.T) {
 }
 
 // The price was in Kafka first, although its timestamp is later.
-func TestDropsThatTheTotalsRuleOutAreNotRecomputed(t *testing.T) {
+func TestDropsThatTheTotalsRuleOutAreNotListed(t *testing.T) {
 	inWorld(t, func(w *world) {
-		right, wrong := billing(prices.Repartitioned(), 1, sendFinals), billing(prices.Repartitioned(), 50, sendFinals)
+		right := billing(prices.Repartitioned(), 1, sendFinals)
 		w.bill(right, 0)
-		w.command(0, right, disputed, "2 changes, 0 dropped records", "has the same results")
-		w.command(verbs.Negative, wrong, disputed, "0 dropped records", "sent 12, and the recomputation 600")
-		w.command(0, right, "reconcile")
-		w.command(verbs.Negative, wrong, "reconcile --topic invoices", "600 12")
+		w.command(verbs.CannotTell, right, disputed, "0 dropped records", "Not listed: 2 records", "NewUnordered")
 	})
 }
 

@@ -80,7 +80,7 @@ func TestNudgeThatPassesNoRecordIsNoExcuse(t *testing.T) {
 }
 
 // The second record of the quiet key comes after CloseIdle has closed its window.
-func TestQuietPartitionExcusesOnlyItsOwnKeys(t *testing.T) {
+func TestRecordAfterCloseIdleIsNoDifference(t *testing.T) {
 	summing := func(factor int64) job {
 		return func(b *topology.Builder) {
 			sendFinals(b.Stream(usage).MapValues(times(factor)).GroupByKey().
@@ -94,8 +94,6 @@ func TestQuietPartitionExcusesOnlyItsOwnKeys(t *testing.T) {
 			w.send(usage, quiet, 1, -40*time.Second)
 		})
 		w.command(verbs.CannotTell, ordered(summing)(1), "reconcile --topic invoices", "CloseIdle", "unknown "+quiet)
-		w.command(verbs.Negative, ordered(summing)(2), "reconcile --topic invoices",
-			"unknown "+quiet, "different "+busy)
 	})
 }
 
@@ -145,7 +143,7 @@ func TestDelayBeforeJoinAsOfIsNoExcuseForARegroupedSum(t *testing.T) {
 			b.Stream(usage).InOrder("sorted", 10*time.Second).
 				JoinAsOf(b.VersionedTable("prices", prices, few, time.Hour), multiply).
 				Map(func(_ string, n int64) (string, int64) { return "site", n * factor }).
-				GroupByKey().Reduce("sums", few, add)
+				GroupByKey(topology.AnyOrder()).Reduce("sums", few, add)
 		}
 	})
 	inTwoPartitions(t, func(w *world) {
@@ -173,7 +171,7 @@ func TestDelayBeforeJoinAsOfExcusesABackdatedRow(t *testing.T) {
 				w.Wait(time.Second)
 				w.send(usage, busy, 1, 0)
 			})
-			w.command(verbs.CannotTell, declare(1), "reconcile --topic invoices", "rows of prices have changed")
+			w.command(verbs.CannotTell, declare(1), "reconcile --topic invoices", "is not promised")
 		})
 	}
 }

@@ -32,6 +32,7 @@ func TestPeriodSelectsUpdatesOfWindowsInJSONKeys(t *testing.T) {
 	send := func(t hours) { t.To(topology.NewTopic("invoices", window.JSONKeySerde[string](), serde.Int64())) }
 	const period = "reconcile --since 1999-12-22T00:00:00Z --until 1999-12-22T01:00:00Z"
 	inWorld(t, func(w *world) {
+		w.maxDelay = time.Millisecond
 		w.bill(billing(prices, 1, send), -300*time.Hour)
 		w.command(0, billing(prices, 1, send), period, "topic invoices equal 1 0 0 0 0")
 		w.command(verbs.Negative, billing(prices, 50, send), period, "topic invoices different 0 0 0 1 0", "600 12")

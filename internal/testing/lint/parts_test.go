@@ -38,7 +38,7 @@ var taskParts = []taskPart{
 		Config.Dropped Config.Missed Config.DeadLettered`},
 	{"stores", "Set", "Config.Context Config.Disk Config.Memory Config.Now Config.StreamTime"},
 	{"inflight", "Calls", "Caller KeptCalls"},
-	{"clocks", "Clocks", "Config.RoomForBookmarks Config.Wall Config.Yield Config.Retimed"},
+	{"clocks", "Clocks", "Config.RoomForBookmarks Config.Wall Config.Yield"},
 	{"readers", "Set", "Config.Wall Config.CheckWall Config.Partitions Config.CheckGrowth Reader"},
 }
 

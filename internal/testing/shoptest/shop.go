@@ -30,10 +30,11 @@ var Hours = window.Tumbling(time.Hour).Grace(5 * time.Minute)
 // Shop is a version of the service. It reads the topics "events" and "plans", and writes "totals"
 // and "hourly". Its stores are "seen", "plans", "totals" and "hourly".
 type Shop struct {
-	Prefix  string      // of the four topics
-	Refunds bool        // without it, the node "price" panics at negative cents
-	Cap     int64       // the highest price; 0 means none
-	Peek    func(Event) // is called by the node "price"; may be nil
+	Prefix    string      // of the four topics
+	Refunds   bool        // without it, the node "price" panics at negative cents
+	Cap       int64       // the highest price; 0 means none
+	IsOrdered bool        // the topology has New, and not NewUnordered
+	Peek      func(Event) // is called by the node "price"; may be nil
 }
 
 // Price returns what an event costs. The plan "gold" halves it.
@@ -62,6 +63,9 @@ func add(_ string, cents int64, t Total) Total { return Total{t.Events + 1, t.Ce
 // Builder declares the topology.
 func (s Shop) Builder() *topology.Builder {
 	b := topology.NewUnordered()
+	if s.IsOrdered {
+		b = topology.New()
+	}
 	text, customers := serde.String(), store.FiniteKeys(100_000)
 	plans := b.Table("plans", topology.NewTopic(s.Prefix+"plans", text, text), customers)
 	prices := b.Stream(topology.NewTopic(s.Prefix+"events", text, serde.JSON[Event]())).

@@ -163,7 +163,6 @@ var (
 	namedLine    = regexp.MustCompile(`(?m)^Accepted(?: if --execute finds it)?: (.*)$`)
 	keptLine     = regexp.MustCompile(`(?m)^Kept: (?:all )?(?:windows of|results in) ([^\s,]+)(?:.* before (\S+Z))?,`)
 	atRiskLine   = regexp.MustCompile(`(?m)^Right values may be overwritten with wrong ones in: (.*)\.$`)
-	warnedLine   = regexp.MustCompile(`(?m)^Warning: \w+ (\S+) may get wrong results if compaction .* of (.*)\. If `)
 	// recomputedLine names the stores to which an erased key returns.
 	recomputedLine = regexp.MustCompile(`(?m)is recomputed from all its records in (.*?)(?:, and |\.$)`)
 )
@@ -189,8 +188,6 @@ type consent struct {
 	hasStart bool             // a savepoint may have what retention has removed
 	kept     map[string]int64 // by store or output: the command says that it keeps what is earlier
 	atRisk   []string         // the dry run says that right values in these may be overwritten
-	// warned has the stores and outputs that the dry run warns of, each with its compacted inputs.
-	warned map[string][]string
 }
 
 // consentTo returns that of a backfill which has succeeded after a dry run.
@@ -201,12 +198,8 @@ func (a *aging) consentTo(plan, c *call) consent {
 			a.check(fmt.Errorf("backfill has accepted %q, which the dry run has not named:\n%s", reason, plan.text))
 		}
 	}
-	warned := make(map[string][]string)
-	for _, match := range warnedLine.FindAllStringSubmatch(plan.text, -1) {
-		warned[match[1]] = strings.Split(match[2], ", ")
-	}
 	if !slices.Contains(c.args, allowMissing) {
-		return consent{lost: a.lost, warned: warned}
+		return consent{lost: a.lost}
 	}
 	kept := make(map[string]int64)
 	for _, match := range keptLine.FindAllStringSubmatch(c.text, -1) {
@@ -219,7 +212,7 @@ func (a *aging) consentTo(plan, c *call) consent {
 	if match := atRiskLine.FindStringSubmatch(plan.text); match != nil {
 		atRisk = strings.Split(match[1], ", ")
 	}
-	return consent{a.lost, strings.Join(accepted, "\n"), slices.Contains(c.args, "--start"), kept, atRisk, warned}
+	return consent{a.lost, strings.Join(accepted, "\n"), slices.Contains(c.args, "--start"), kept, atRisk}
 }
 
 // acceptsCompaction reports whether a node may have other results for want of old rows.
@@ -236,21 +229,7 @@ func (u consent) acceptsRetention(l catalog.Lineage) bool {
 	})
 }
 
-// wasWarnedOf reports whether the dry run has warned that a store or an output may get wrong
-// results from a table that the broker has really compacted.
-func (u consent) wasWarnedOf(name string, l catalog.Lineage) bool {
-	return slices.ContainsFunc(l.Tables, func(t string) bool {
-		return u.lost.compacted[t] && slices.Contains(u.warned[name], t)
-	})
-}
-
-// isSecondCopy reports whether an event was sent that the output had already.
-func (c change) isSecondCopy() bool {
-	added, _ := strings.CutPrefix(c.after, c.before)
-	return c.IsEvents && c.before != "" && strings.Contains(";"+c.before, ";"+added)
-}
-
-// covers reports whether a warning or the flag excuses a change. Totals may become short. A window
+// covers reports whether the flag excuses a change. Totals may become short. A window
 // may change only after compaction or downstream of a processor, and not if retention has cut it,
 // or the command says that it is kept. Which windows compaction has touched is not known here, so
 // the command's word decides that.
@@ -259,9 +238,6 @@ func (u consent) covers(c change) bool {
 	name := c.topic
 	if c.store != nil {
 		name = c.store.Name
-	}
-	if u.wasWarnedOf(name, c.Lineage) && !c.isSecondCopy() {
-		return true
 	}
 	if hasStart && start < u.kept[name] {
 		return false

@@ -120,7 +120,9 @@ func (s *run) judgeAtRest() {
 	switch s.flaw = pick(r, flaws...); r.IntN(4) {
 	case 0:
 		isOwn := !s.wasCutOver.Load() && !s.has("restore") // else another build may have sent the results
-		if c := s.judgeWith(s.flaw, app, "reconcile"); isCertain && isOwn {
+		// Without event-time order, reconcile does not know what the models do.
+		isOrdered := s.Case.IsStrict && !o.WasUnordered
+		if c := s.judgeWith(s.flaw, app, "reconcile"); isCertain && isOwn && isOrdered {
 			if s.note(flawed); c.isDifferent() {
 				s.note(found)
 			} else {

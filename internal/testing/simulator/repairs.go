@@ -319,7 +319,7 @@ func (a *aging) fill() {
 	a.forbid(c, a.newChanges(), noExcuse)
 	l := a.Case.LineageOf(x)
 	mayBeShort := user.acceptsCompaction(l) || user.acceptsRetention(l) && !x.SendsFinals()
-	if c.code != 0 || mayBeShort || user.wasWarnedOf(x.Name, l) || !a.Case.IsRepeatable(x, a.observed()) {
+	if c.code != 0 || mayBeShort || !a.Case.IsRepeatable(x, a.observed()) {
 		return
 	}
 	a.noteShapes(agedNote+"a new store is compared with a batch", x.Name, a.traffic.flows())

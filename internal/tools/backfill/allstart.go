@@ -36,7 +36,7 @@ func (p *Plan) tableOf(out *output) (*state.Decl, knowledge) {
 	for n := out.sinks[0]; n.Keys == graph.SameKeys; n = n.Parents[0] {
 		d := p.scope.StoreOf(n)
 		if d.Name != "" && !d.Layout.IsInternal {
-			hasPlainRows := sendsUpdates(n) && d.Layout.Form == state.ByKey && d.Elements == nil && !d.IsIndexed
+			hasPlainRows := n.SendsUpdates() && d.Layout.Form == state.ByKey && d.Elements == nil && !d.IsIndexed
 			if !hasPlainRows {
 				break
 			}

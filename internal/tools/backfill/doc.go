@@ -31,7 +31,8 @@
 //   - Nothing is in flight to a replaced store, and the tables upstream have the recomputed rows.
 //     Otherwise a record would count twice, or a row be subtracted that was never added. Only the
 //     records of a source that wait to be sorted stay, and wait in the recomputation too.
-//   - A processor upstream keeps its state, which must be the recomputed one (processors.go).
+//   - A processor upstream keeps its state, which must be the recomputed one (processors.go). So
+//     must the records that a join of streams or an InOrder holds (held.go).
 //   - No clock goes back, so the application sends no final result again. No window that it has
 //     open is closed without its result (settled.go).
 //   - A window whose recomputation is known to be partial is never sent as a final result. It keeps
@@ -70,7 +71,7 @@
 //   - Downstream of other state: when that state is complete again. Deduplicate adds up to twice
 //     its horizon, a join of streams its window and grace period, a session its gap, and an earlier
 //     window its length. With a MaxLength, the sessions of a key that has not paused since may be
-//     split at other times. The command only warns of that: see recompute.Limit.SplitUntil.
+//     split at other times. The command refuses then: see recompute.Split.
 //
 // Removed records leave no trace, so that time can be too early in two cases. reconcile then shows
 // differences in the oldest replaced windows.

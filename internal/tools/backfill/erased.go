@@ -76,7 +76,7 @@ func (p *Plan) readJournal(ctx context.Context) error {
 
 // followsTable reports whether the rows of a store follow from those of tables upstream.
 func (s *store) followsTable() bool {
-	return !slices.ContainsFunc(s.nodes, func(n *graph.Node) bool { return recompute.TakesEvents(n) || n.ReplacesRows })
+	return !slices.ContainsFunc(s.nodes, func(n *graph.Node) bool { return n.TakesEvents() || n.ReplacesRows })
 }
 
 // findCorrectedKeys hashes each key for each new entry, so it is first called before the pause.
@@ -196,7 +196,7 @@ func (x *execution) repeat(c *Correction, o owner, present map[string][]byte, at
 	if !slices.ContainsFunc(rows, isPresent) {
 		return staysErased, cmp.Or(x.erase(c, task, together), x.eraseMember(c, o.store))
 	}
-	hasOnlyLastRecord := o.isReplaced && !slices.ContainsFunc(o.nodes, recompute.TakesEvents)
+	hasOnlyLastRecord := o.isReplaced && !slices.ContainsFunc(o.nodes, (*graph.Node).TakesEvents)
 	if hasOnlyLastRecord || o.followsTable() || x.hasKeptHistory(c, o.store, at) {
 		return isRecomputed, nil
 	}

@@ -322,6 +322,9 @@ func (x *execution) replace(ctx context.Context) error {
 	if err := cmp.Or(err, x.checkUpstream(ctx, horizons, at), x.checkProcessorStores(ctx, horizons, at)); err != nil {
 		return err
 	}
+	if err := x.checkHeld(ctx, horizons, at); err != nil {
+		return err
+	}
 	err = x.commit(ctx, at, offsets, horizons)
 	if err != nil {
 		return passing{err}

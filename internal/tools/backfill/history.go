@@ -44,7 +44,6 @@ func (p *Plan) checkHistory(ctx context.Context, at recompute.Position) (err err
 			p.MayBeMissing = appendNew(p.MayBeMissing, c.Why)
 		}
 	}
-	p.noteCompactedInputs()
 	rebuild := rebuildWith(p.keepWindows(at))
 	rebuild.Inputs = inputs
 	return rebuild.Check(ctx, p.c, p.o.Consent)
@@ -77,17 +76,26 @@ func (p *Plan) keepWindows(at recompute.Position) []*recompute.Cause {
 	}
 	var refused []*recompute.Cause
 	judge := func(k *Keeping, ends, windowed []*graph.Node) {
+		*k = p.keepingOf(ends, windowed, at)
 		for _, l := range p.reach.Of(ends...) {
 			p.since = max(p.since, l.Since)
 			// If all windows were kept, the command would succeed, and repair nothing.
 			leavesWindows := len(windowed) > 0 && l.Starts.From <= newest
-			if p.o.AllowsMissingHistory {
+			splitsSessions := slices.ContainsFunc(l.Splits, func(s *recompute.Split) bool { return s.GoesOn })
+			switch {
+			case p.o.AllowsMissingHistory:
 				p.MissingHistory = appendNew(p.MissingHistory, l.Why)
-			} else if !leavesWindows {
+				k.IsAtRisk = k.IsAtRisk || splitsSessions
+			case l.OnlyLacksRows:
+				k.KeepsUnmatched, k.IsAtRisk = true, false
+				k.KeptBecause = appendNew(k.KeptBecause, l.Why)
+			case !leavesWindows:
 				refused = append(refused, l.Cause)
+			case splitsSessions:
+				refused = append(refused, &recompute.Cause{Kind: l.Kind,
+					Why: l.Why + ", and a key has not paused since, so MaxLength would split its sessions at other times"})
 			}
 		}
-		*k = p.keepingOf(ends, windowed, at)
 	}
 	for i, s := range p.scope.replaced() {
 		judge(&p.Stores[i].Keeping, s.nodes, s.windowedNodes())

@@ -9,7 +9,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
 
-// Keeping says which windows of a store or an output stay as they are, because history is missing.
+// Keeping says what stays as it is in a store or an output, because history is missing.
 type Keeping struct {
 	// KeptBefore is the first start of a window that is replaced, in ms; 0 if none is kept, and
 	// engine.Never if all are.
@@ -18,6 +18,9 @@ type Keeping struct {
 	// GetsCutWindows is set if the store began later than the input does now, and the flag lets it
 	// have its earlier windows, however partial. They are not sent as events or final results.
 	GetsCutWindows bool `json:"gets_cut_windows,omitempty"`
+	// KeepsUnmatched is set if the rows that the recomputation lacks stay, because compaction may have
+	// removed their records.
+	KeepsUnmatched bool `json:"keeps_unmatched,omitempty"`
 	// IsAtRisk is set if the flag lets rows be replaced whose recomputation may be wrong.
 	IsAtRisk bool `json:"at_risk,omitempty"`
 
@@ -141,7 +144,7 @@ func (s *store) windowedNodes() []*graph.Node {
 
 // windowsBefore returns the last aggregations before some sinks, as far as they have windows.
 func (s *scope) windowsBefore(sinks []*graph.Node) []*graph.Node {
-	isTable := func(n *graph.Node) bool { return n.WrittenStore != "" && sendsUpdates(n) }
+	isTable := func(n *graph.Node) bool { return n.WrittenStore != "" && n.SendsUpdates() }
 	return filter(s.records.Upstream(isTable, sinks...), func(n *graph.Node) bool {
 		return isTable(n) && s.StoreOf(n).Layout.Form.Tail() > 0
 	})

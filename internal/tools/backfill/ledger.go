@@ -34,7 +34,11 @@ func newLedger(p *Plan) *ledger {
 	l := &ledger{p: p, next: make(map[local.Partition]int64), lacksStart: make(map[string]bool),
 		want: newSpool(filepath.Join(p.job.Dir, "want"), memory), got: newSpool(filepath.Join(p.job.Dir, "got"), memory)}
 	for _, s := range p.scope.stores {
-		l.topics, l.kinds = append(l.topics, graph.LogTopic(p.c.Application, s.Decl)), append(l.kinds, s.kind())
+		k := storeRows
+		if p.o.All { // else both sides of a join upstream are needed: see checkHeld
+			k = s.kind()
+		}
+		l.topics, l.kinds = append(l.topics, graph.LogTopic(p.c.Application, s.Decl)), append(l.kinds, k)
 	}
 	for _, out := range p.outputs {
 		k := tableRows

@@ -44,6 +44,8 @@ type Options struct {
 	MinFreeDisk int64
 	MaxPause    time.Duration
 	MaxIdle     time.Duration // of the instances; the recomputation has none
+	// Build is buildinfo.Stamp of the command.
+	Build string
 	// Note gets a sentence for each step.
 	Note func(format string, args ...any)
 }
@@ -92,10 +94,6 @@ type StoreReport struct {
 	IsInternal bool `json:"-"`
 	// Expired counts those of Deleted that had left the store already, and were only in its changelog.
 	Expired int64 `json:"-"`
-	// CompactedInputs has the topics whose compaction may make its rows wrong.
-	CompactedInputs []string `json:"compacted_inputs,omitempty"`
-	// SplitsSessions is set for sessions with a MaxLength: see recompute.Limit.SplitUntil.
-	SplitsSessions bool `json:"-"`
 	// Kept counts the rows of kept windows that differ from the recomputation.
 	Kept int64 `json:"kept,omitempty"`
 	// Absent counts those of Kept that only the recomputation has.
@@ -119,8 +117,6 @@ type TopicReport struct {
 	Unmatched int64 `json:"unmatched"`
 	// Withheld counts the past results that would bring an erased key back.
 	Withheld int64 `json:"withheld"`
-	// CompactedInputs has the topics whose compaction may make its results wrong.
-	CompactedInputs []string `json:"compacted_inputs,omitempty"`
 	// GetsPastEvents is set if it gets results only because Options.SendPast names it.
 	GetsPastEvents bool `json:"-"`
 	// Kept counts the results of kept windows that differ from the recomputation.
@@ -161,8 +157,7 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (_ *Plan, err erro
 		if c.Topics.IsMissing(graph.LogTopic(c.Application, s.Decl)) {
 			return nil, notDeployed(s.Name)
 		}
-		p.Stores = append(p.Stores, &StoreReport{Name: s.Name, SplitsSessions: s.SplitGap > 0,
-			IsInternal: s.Layout.IsInternal})
+		p.Stores = append(p.Stores, &StoreReport{Name: s.Name, IsInternal: s.Layout.IsInternal})
 	}
 	replay := o.Options
 	replay.Memory /= 2 // the spools, the savepoint and the transaction run beside it
@@ -340,7 +335,7 @@ func (p *Plan) findOutputs(ctx context.Context) error {
 	}
 	for _, topic := range slices.Concat(p.o.SendPast, p.o.Tables) {
 		if !p.sendsTo(topic) {
-			return savepoint.Refuse("topic %q cannot get past results; the plan without --send-past lists the outputs", topic)
+			return p.refuseOutput(ctx, topic)
 		}
 	}
 	// What an output gets must be as complete as the stores, also the other side of a join.
@@ -351,6 +346,18 @@ func (p *Plan) findOutputs(ctx context.Context) error {
 	s.extendUpstream(p.job.Graph, slices.Concat(s.writers, fed))
 	p.Uncorrected = p.uncorrectedOutputs()
 	return p.checkTopology(ctx, fed...)
+}
+
+// refuseOutput says why a topic that the options name cannot be corrected.
+func (p *Plan) refuseOutput(ctx context.Context, topic string) error {
+	if i := slices.IndexFunc(p.Topics, func(t *TopicReport) bool { return t.Name == topic }); i >= 0 {
+		return savepoint.Refuse("topic %q cannot get past results; it gets %s", topic, p.Topics[i].Gets)
+	}
+	if _, outputs := p.job.Graph.UserTopics(); slices.Contains(outputs, topic) && !p.o.All {
+		return p.refuseForRebuild(ctx, "topic %q cannot get past results: it is not downstream of these stores", topic)
+	}
+	return savepoint.Refuse("topic %q cannot get past results: no operator writes it; `describe` lists the outputs",
+		topic)
 }
 
 // Preview returns the arguments of the `reconcile` that compares all that Execute may change.

@@ -168,7 +168,7 @@ type Uncorrected struct {
 func (p *Plan) uncorrectedOutputs() (all []Uncorrected) {
 	s := p.scope
 	results := s.records.Downstream(nil, s.processors()...)
-	isTable := func(n *graph.Node) bool { return n.WrittenStore != "" && sendsUpdates(n) }
+	isTable := func(n *graph.Node) bool { return n.WrittenStore != "" && n.SendsUpdates() }
 	canBeNamed := func(n *graph.Node) bool {
 		return isTable(n) && slices.Contains(results, n) && repair.CanBackfill(p.job.Graph, p.c.Repairs, n.WrittenStore)
 	}

@@ -81,6 +81,9 @@ func (x *execution) storeWriter(s *store, h horizons, send func(row) error) func
 		switch {
 		case want.Value == nil && got.Value == nil:
 			return nil
+		case len(wants) == 0 && report.KeepsUnmatched:
+			report.Kept++
+			return nil
 		case report.keepsRow(s, want):
 			if sameValue(want, got) || h.hasExpired(s, want) {
 				return nil
@@ -164,13 +167,14 @@ func (x *execution) outputWriter(out *output, erased *erasedFilter, send func(ro
 
 // knowsAllKeys reports whether a key that the recomputation has not sent must be deleted.
 func (x *execution) knowsAllKeys(out *output) bool {
-	if out.HasEvents || x.ledger.lacksStart[out.Name] || slices.Contains(x.o.SharedOutputs, out.Name) {
+	mayLackKeys := out.KeepsUnmatched || x.ledger.lacksStart[out.Name]
+	if out.HasEvents || mayLackKeys || slices.Contains(x.o.SharedOutputs, out.Name) {
 		return false
 	}
 	lacksPast := len(x.MissingHistory) > 0 || x.job.Reset != nil
 	return !slices.ContainsFunc(x.scope.records.Upstream(nil, out.sinks...), func(n *graph.Node) bool {
 		// The topic may be the only copy of windows that are older than the input.
-		keepsOldWindows := lacksPast && sendsUpdates(n) && x.scope.StoreOf(n).Layout.Form.Tail() > 0
+		keepsOldWindows := lacksPast && n.SendsUpdates() && x.scope.StoreOf(n).Layout.Form.Tail() > 0
 		return keepsOldWindows || n.DropsDeletes && !out.isAskedAsTable
 	})
 }

@@ -17,7 +17,7 @@ type scope struct {
 	// writers write the replaced stores. upstream and downstream include them.
 	writers, upstream, downstream []*graph.Node
 	// stores are the replaced ones, and those upstream that must have the recomputed rows: the tables,
-	// and the stores of processors.
+	// the stores of processors, and those that hold records.
 	stores []*store
 	// isWhole is set for Options.All. All stores with a changelog are replaced then.
 	isWhole bool
@@ -66,8 +66,6 @@ func overlap(a, b []*graph.Node) bool {
 	return slices.ContainsFunc(a, func(n *graph.Node) bool { return slices.Contains(b, n) })
 }
 
-func sendsUpdates(n *graph.Node) bool { return n.Sends == graph.Updates }
-
 func (s *scope) findStores(g *graph.Graph, ends []*graph.Node) {
 	// A table in which a stream only looks up rows takes nothing back later, so it may differ.
 	feeding := graph.Walk(func(n *graph.Node) []*graph.Node {
@@ -81,10 +79,10 @@ func (s *scope) findStores(g *graph.Graph, ends []*graph.Node) {
 		for _, d := range sub.Stores {
 			x := &store{Decl: d, sub: sub, nodes: s.replaces.OperatorOf(d.Name)}
 			x.isReplaced = overlap(x.nodes, s.writers)
-			isTable := slices.ContainsFunc(x.nodes, sendsUpdates) && !d.Layout.IsInternal
+			isTable := slices.ContainsFunc(x.nodes, (*graph.Node).SendsUpdates) && !d.Layout.IsInternal
 			x.isOfProcessor = !slices.ContainsFunc(x.nodes, func(n *graph.Node) bool { return !n.IsProcessor })
 			hasPlainLog := d.Source == "" && d.Layout.Form != state.ByVersion
-			isCompared := (isTable || x.isOfProcessor) && hasPlainLog && overlap(x.nodes, feeding)
+			isCompared := (isTable || x.isOfProcessor || x.holdsRecords()) && hasPlainLog && overlap(x.nodes, feeding)
 			if s.isWhole {
 				x.isReplaced = d.Source == "" && !d.Layout.HasContributions
 			}

@@ -20,13 +20,17 @@ import (
 
 // This file checks that the paused application can continue from the recomputed state.
 
-// checkTasks refuses tasks that would not read the new rows, or that run another topology.
+// checkTasks refuses tasks that would not read the new rows, or that run another build.
 func (x *execution) checkTasks() error {
 	isRunning := make(map[string]bool)
 	for _, ack := range x.lease.Acks {
 		if !ack.Reopens {
 			return savepoint.Refuse("instance %s would not reopen its tasks; deploy this build, exactly-once, first",
 				ack.Process)
+		}
+		if ack.Build != "" && x.o.Build != "" && ack.Build != x.o.Build {
+			return savepoint.Refuse("instance %s runs %s, and this command is %s; use the build that the instances run",
+				ack.Process, ack.Build, x.o.Build)
 		}
 		for name := range ack.Clocks {
 			isRunning[name] = true
@@ -174,7 +178,7 @@ func (x *execution) checkUpstream(ctx context.Context, h horizons, at recompute.
 		kept[s] = new(x.keepingOf(s.nodes, s.windowedNodes(), at))
 	}
 	return x.ledger.walkStores(func(s *store, want, got row) error {
-		if s.isReplaced || s.isOfProcessor || x.isAlike(s, h, want, got) {
+		if s.isReplaced || s.isOfProcessor || s.holdsRecords() || x.isAlike(s, h, want, got) {
 			return nil
 		}
 		if kept[s].keepsRow(s, want) { // so do the stores downstream

@@ -122,10 +122,10 @@ func (x *output) compareLast(ctx context.Context, o CompareOptions, open gap,
 }
 
 // excuse is Leeway.Excuse, which also allows for updates that one version may have skipped.
-func (x *output) excuse(l *reconcile.Leeway, r diff.Row, isLoneDelete bool) (why string, isForAll bool) {
+func (x *output) excuse(l *reconcile.Leeway, r diff.Row, isLoneDelete bool) string {
 	plain := x.shape.Plain(r.Key)
 	plain.Want, plain.Got = r.Want, r.Got
-	why, isForAll = l.Excuse(x.names[0], plain)
+	why := l.Excuse(x.names[0], plain)
 	switch {
 	case why != "" || !l.MaySkipUpdates(x.names[0]):
 	case isLoneDelete:
@@ -133,7 +133,7 @@ func (x *output) excuse(l *reconcile.Leeway, r diff.Row, isLoneDelete bool) (why
 	case x.hasUpdates:
 		why = "timing or compaction decides which updates of the table are sent; without --stream, only its rows count"
 	}
-	return why, isForAll
+	return why
 }
 
 func (x *output) compare(ctx context.Context, o CompareOptions, open gap,
@@ -152,7 +152,7 @@ func (x *output) compare(ctx context.Context, o CompareOptions, open gap,
 		return r
 	}
 	var earlier int
-	var distrust, hint string
+	var hint string
 	isStream := slices.Contains(o.Streams, x.names[0]) // which excludes --table
 	if x.last != nil && !isStream {
 		hint = reconcile.TableHint(x.names[0])
@@ -187,10 +187,7 @@ func (x *output) compare(ctx context.Context, o CompareOptions, open gap,
 			if err != nil {
 				return diff.CannotTell, fmt.Errorf("find out which results depend on timing: %w", err)
 			}
-			why, isForAll := x.excuse(l, r, isLoneDelete)
-			if isForAll {
-				distrust = why
-			}
+			why := x.excuse(l, r, isLoneDelete)
 			if isStream {
 				why = strings.TrimSuffix(why, reconcile.TableHint(x.names[0]))
 			}
@@ -200,9 +197,6 @@ func (x *output) compare(ctx context.Context, o CompareOptions, open gap,
 			x.report.Doubt("%s", why)
 			return diff.CannotTell, nil
 		}})
-	if distrust != "" {
-		x.report.Distrust(distrust)
-	}
 	if earlier > 0 {
 		x.report.Doubt("only the real topic has %d keys, which may be from before the start", earlier)
 	}

@@ -163,8 +163,10 @@ func describeLimits(g *graph.Graph, f *graph.Flow) (limits []OrderLimit) {
 	return limits
 }
 
-func mergesUpdates(_ *graph.Flow, n *graph.Node) bool {
-	return n.Sends == graph.Updates && n.Holds == graph.UntilCommit
+// mergesUpdates leaves out Suppress and Throttle, whose purpose that is, and HotKeys, which has a
+// line of its own.
+func mergesUpdates(f *graph.Flow, n *graph.Node) bool {
+	return f.TimingOf(n) == graph.MergedUpdates && n.SendsUpdates() && n.Holds == graph.UntilCommit
 }
 
 // mayRepeatRows reports whether a SkipUnchanged feeds a stream, and follows a buffer, a TTL or a
@@ -177,13 +179,4 @@ func mayRepeatRows(f *graph.Flow, n *graph.Node) bool {
 	return n.ComparesRows && showsUpdates(f, n) && slices.ContainsFunc(f.Upstream(nil, n), isUnsure)
 }
 
-// retimesForClock reports whether a function may set the times of records by which a later node
-// closes windows, fires timers or lets entries expire.
-func retimesForClock(f *graph.Flow, n *graph.Node) bool {
-	expires := func(m *graph.Node) bool { return f.TTLOf(m) > 0 }
-	goesByTime := func(m *graph.Node) bool {
-		hasClock := m.Order == graph.ClockOrder || m.Holds == graph.UntilEventTime || f.StoreOf(m).HasRetention()
-		return hasClock || expires(m) || slices.ContainsFunc(writersOfLookups(f, m), expires)
-	}
-	return n.SetsTime && slices.ContainsFunc(f.Downstream(nil, n), goesByTime)
-}
+func retimesForClock(f *graph.Flow, n *graph.Node) bool { return f.TimingOf(n) == graph.EarlierTimes }

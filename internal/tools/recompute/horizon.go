@@ -51,7 +51,7 @@ func HorizonOf(g *graph.Graph, settings map[string]cluster.Settings) Horizon {
 				h.SizeLimited = append(h.SizeLimited, in.Name)
 			}
 		}
-		if s.Compacts && f.NeedsEachRecord(in.Node) {
+		if s.Compacts && f.needsEarlier(in.Node, writers) {
 			limitBy("min.compaction.lag.ms", s.CompactionLagMs.Or(0))
 		}
 	}

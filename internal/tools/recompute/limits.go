@@ -33,10 +33,10 @@ type Limit struct {
 	*Cause
 	Starts Bound // for results with a window, by its start
 	Times  Bound // for any result, by its event time
-	// SplitUntil is until when the sessions of some keys may be split at other times, because of a
-	// MaxLength; 0 if none is. It is no part of the bounds: one busy key would leave no session to
-	// repair for any other.
-	SplitUntil int64
+	// Splits are no part of the bounds: one busy key would leave no session to check for any other.
+	Splits []*Split
+	// OnlyLacksRows is set if the recomputed rows are right, and only some are missing.
+	OnlyLacksRows bool
 }
 
 // Limits has a Limit for each cause.
@@ -76,9 +76,15 @@ func (r *Reach) limits(nodes []*graph.Node, skipsMargins bool) (all Limits) {
 		r.follow(c.Node, first, func(n *graph.Node, l lack) {
 			if !l.keepsLast && slices.Contains(nodes, n) {
 				limit.Starts, limit.Times = limit.Starts.max(l.starts), limit.Times.max(l.times)
-				limit.SplitUntil = max(limit.SplitUntil, l.splitUntil)
+				if l.split != nil {
+					limit.Splits = append(limit.Splits, l.split)
+				}
 			}
 		})
+		if c.Kind == Compaction && r.choosesRows(c.Node, nodes) {
+			limit.Starts.From, limit.Times.From = engine.Never, engine.Never
+			limit.OnlyLacksRows = r.HistoryNeeded(c.Node, nodes...) == graph.LastChosen
+		}
 		if limit.Times.From > 0 {
 			all = append(all, limit)
 		}
@@ -93,7 +99,7 @@ func (r *Reach) limits(nodes []*graph.Node, skipsMargins bool) (all Limits) {
 // pass until 12:10. So the hours of 11:00 and 12:00 are partial, and a day of their final results.
 type lack struct {
 	starts, times Bound
-	splitUntil    int64 // see Limit.SplitUntil
+	split         *Split // may be nil
 	// atMost, unless it is 0, says that disorder is not allowed for yet, and can move the bounds up
 	// to this time.
 	atMost int64
@@ -136,7 +142,7 @@ func (r *Reach) follow(from *graph.Node, first lack, visit func(*graph.Node, lac
 
 // through returns the lack in the results of a node, for a lack in its records or rows.
 func (r *Reach) through(n *graph.Node, l lack) lack {
-	if l.keepsLast && !TakesEvents(n) && !n.IsProcessor {
+	if l.keepsLast && !n.TakesEvents() && !n.IsProcessor {
 		return l
 	}
 	l.keepsLast = false
@@ -164,7 +170,7 @@ func (r *Reach) through(n *graph.Node, l lack) lack {
 	default:
 		// A total is short for good. A table of last values lacks a row only if its key has had no
 		// record since.
-		isTotal := TakesEvents(n) || l.isInWindows
+		isTotal := n.TakesEvents() || l.isInWindows
 		if isTotal && l.times.Partial > 0 || l.times.Partial == engine.Never {
 			return lackBefore(Bound{engine.Never, engine.Never})
 		}
@@ -194,7 +200,7 @@ func (r *Reach) inWindows(n *graph.Node, records Bound) lack {
 	l.times = Bound{l.starts.Partial, engine.Never}
 	if cut := r.sessions[d]; cut != nil && l.starts.From <= cut.startsBefore {
 		l.times = l.starts.moved(func(before int64) int64 { return max(before, cut.lastEnd+1) })
-		l.splitUntil = cut.splitEnd
+		l.split = cut.split
 	}
 	return l
 }

@@ -22,17 +22,27 @@ func newLineage(g *graph.Graph, ends ...*graph.Node) *lineage {
 	return &lineage{f, f.Upstream(nil, ends...)}
 }
 
-// TakesEvents reports whether each record counts at a node, and not only the last one of a key.
-func TakesEvents(n *graph.Node) bool {
-	isStream := func(p *graph.Node) bool { return p.Sends != graph.Updates && !p.GroupsRows }
-	aggregates := n.WrittenStore != "" && !n.ReplacesRows && slices.ContainsFunc(n.Parents, isStream)
-	return aggregates || n.LooksUpRows
+// countsEachRecord reports whether each record of a source counts for the results of interest.
+func (f *lineage) countsEachRecord(source *graph.Node) bool {
+	return f.HistoryNeeded(source, f.nodes...) == graph.EachRecord
 }
 
-// NeedsEachRecord reports whether the compaction of a source changes the results of interest.
-func (f *lineage) NeedsEachRecord(source *graph.Node) bool {
-	return slices.ContainsFunc(f.Downstream(nil, source), func(n *graph.Node) bool {
-		return (TakesEvents(n) || n.IsProcessor) && slices.Contains(f.nodes, n)
+// needsEarlier reports whether the compaction of a source can change the results of some nodes.
+func (f *lineage) needsEarlier(source *graph.Node, ends []*graph.Node) bool {
+	return f.countsEachRecord(source) || f.choosesRows(source, ends)
+}
+
+// choosesRows reports whether a table on the way to some nodes, or what they make of its updates,
+// may have rows from any earlier record of a source. No time bounds which these are.
+func (f *lineage) choosesRows(source *graph.Node, ends []*graph.Node) bool {
+	needs := f.Histories(source)
+	return slices.ContainsFunc(f.Upstream(nil, ends...), func(n *graph.Node) bool {
+		if needs[n] < graph.LastChosen || needs[n] == graph.EachRecord {
+			return false
+		}
+		isKept := n.WrittenStore != "" || f.Output[n] != nil && !f.Output[n].Repartition
+		isOfTable := slices.ContainsFunc(f.Upstream(nil, n), (*graph.Node).SendsUpdates)
+		return n.ReplacesRows || isKept && isOfTable && slices.Contains(ends, n)
 	})
 }
 

@@ -131,10 +131,10 @@ func (r *Reach) addInput(in *graph.Input, at Position, span Span) error {
 	if err := r.addRetention(in, at, span); err != nil {
 		return err
 	}
-	if r.NeedsEachRecord(n) {
-		if j.Settings(in.Name).MayCompact() {
-			r.add(Compaction, n, "compaction may have removed records of %s", in.Name)
-		}
+	if j.Settings(in.Name).MayCompact() && r.needsEarlier(n, r.nodes) {
+		r.add(Compaction, n, "compaction may have removed records of %s", in.Name)
+	}
+	if r.countsEachRecord(n) {
 		r.add(Replay, n, "%s has replayed dead letters that cannot be matched with their originals", in.Name)
 	}
 	if j.Env.MaxAhead > 0 && !in.ReplacesFutureTimes() || r.lost(at)[reasonAhead] > 0 {

@@ -75,10 +75,10 @@ func (j *Job) Replay(pass Pass, use func(*Run) error) (err error) {
 	return err
 }
 
-// ApproachWithin is approach, and takes no clock past those of a later position: one from after the
-// records that were in repartition topics have been processed. passed may be nil.
-func (r *Run) ApproachWithin(at, passed Position, catalog *text.Catalog) error {
-	return r.approach(at, passed, engine.Never, catalog)
+// ApproachWithin is ApproachBefore, and takes no clock past those of a later position: one from
+// after the records that were in repartition topics have been processed. passed may be nil.
+func (r *Run) ApproachWithin(at, passed Position, before int64, catalog *text.Catalog) error {
+	return r.approach(at, passed, before, catalog)
 }
 
 // ApproachBefore is approach, and also stops an ordered run before the places of some time.

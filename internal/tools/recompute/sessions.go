@@ -10,22 +10,28 @@ import (
 
 // cutSessions has the latest end of the sessions of a store that begin before a time, and so may
 // lack records.
-//
-// With a MaxLength, a missing record also moves each later split of its key's session, until that
-// key pauses. A late record that bridges a pause is not followed.
 type cutSessions struct {
 	startsBefore, lastEnd int64
 
-	gap       int64            // see state.Decl.SplitGap
-	splitEnds map[string]int64 // how far each such key has gone without a pause; nil without a gap
-	splitEnd  int64            // the latest of these
+	gap   int64  // see state.Decl.SplitGap
+	split *Split // nil without a gap
+}
+
+// Split is about sessions with a MaxLength. A missing record moves each later split of its key's
+// session, until that key pauses. A late record that bridges a pause is not followed.
+type Split struct {
+	Node *graph.Node
+	// Until says how far each key with a cut session has gone without a pause.
+	Until map[string]int64
+	// GoesOn is set if such a key also has a session that begins after the cut.
+	GoesOn bool
 }
 
 func (r *Reach) newCutSessions(n *graph.Node) *cutSessions {
 	cut := &cutSessions{startsBefore: r.Of(n).Starts().From, gap: r.StoreOf(n).SplitGap}
 	// If all sessions are in doubt anyway, the map would only grow with every key.
 	if cut.gap > 0 && cut.startsBefore != engine.Never {
-		cut.splitEnds = make(map[string]int64)
+		cut.split = &Split{Node: n, Until: make(map[string]int64)}
 	}
 	return cut
 }
@@ -36,13 +42,14 @@ func (c *cutSessions) note(key []byte, start, end int64) {
 	if isCut {
 		c.lastEnd = max(c.lastEnd, end)
 	}
-	if c.splitEnds == nil {
+	if c.split == nil {
 		return
 	}
-	before, hasCutOne := c.splitEnds[string(key)]
-	if isCut || hasCutOne && start <= span.Add(before, c.gap) {
-		c.splitEnds[string(key)] = max(before, end)
-		c.splitEnd = max(c.splitEnd, end)
+	before, hasCutOne := c.split.Until[string(key)]
+	goesOn := !isCut && hasCutOne && start <= span.Add(before, c.gap)
+	if isCut || goesOn {
+		c.split.Until[string(key)] = max(before, end)
+		c.split.GoesOn = c.split.GoesOn || goesOn
 	}
 }
 

@@ -52,7 +52,7 @@ func (s *Survey) lasts(n *graph.Node) bool {
 			continue
 		}
 		onlyDelays := n.Holds == graph.UntilEventTime || n.Holds == graph.UntilAnswer
-		if n.IsProcessor || !onlyDelays && (d.TTL == 0 || TakesEvents(n)) {
+		if n.IsProcessor || !onlyDelays && (d.TTL == 0 || n.TakesEvents()) {
 			return true
 		}
 	}
@@ -89,12 +89,12 @@ func (s *Survey) Add(ctx context.Context, partitions []Reread, mayLast bool) err
 		}
 		s.found.Inputs = append(s.found.Inputs, ranges)
 	}
-	cause, err := s.findLack(ctx, partitions, s.needsEachRecord(topic, s.flow.Nodes))
+	cause, err := s.findLack(ctx, partitions, s.needsEarlier(topic, s.flow.Nodes))
 	if cause == nil {
 		return err
 	}
 	s.isPartial = true
-	if isNeeded && (cause.Kind != Compaction || s.needsEachRecord(topic, lasting)) {
+	if isNeeded && (cause.Kind != Compaction || s.needsEarlier(topic, lasting)) {
 		s.found.Lacks = append(s.found.Lacks, cause)
 	}
 	return nil
@@ -112,9 +112,10 @@ func (s *Survey) sources(topic string) []*graph.Node {
 	})
 }
 
-func (s *Survey) needsEachRecord(topic string, ends []*graph.Node) bool {
+func (s *Survey) needsEarlier(topic string, ends []*graph.Node) bool {
 	f := lineage{s.flow, s.flow.Upstream(nil, ends...)}
-	return slices.ContainsFunc(s.sources(topic), f.NeedsEachRecord)
+	writers := slices.DeleteFunc(slices.Clone(ends), func(n *graph.Node) bool { return n.WrittenStore == "" })
+	return slices.ContainsFunc(s.sources(topic), func(n *graph.Node) bool { return f.needsEarlier(n, writers) })
 }
 
 // findLack returns why an input does not give all needed records; nil if it does.

@@ -3,8 +3,10 @@ package recompute
 import (
 	"slices"
 
+	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/tools/places"
@@ -56,6 +58,34 @@ func (j *Job) FindWaiting(at Position, s *savepoint.Savepoint) (Waiting, error) 
 		}
 	}
 	return w, nil
+}
+
+// FirstInFlight returns a time before which a recomputation sends none of the records that are
+// still in a sorted topic: in a savepoint, or if that is nil on the brokers at a position.
+func (j *Job) FirstInFlight(topic string, at Position, s *savepoint.Savepoint) (int64, error) {
+	first, in := int64(engine.Never), j.Inputs[topic]
+	see := func(r *engine.Record) error {
+		first = min(first, places.PlaceOf(r))
+		if in.Delay != graph.NoDelay { // a recomputation may release a held record earlier
+			first = min(first, r.Time)
+		}
+		return nil
+	}
+	if s != nil {
+		err := s.Unread(j.Saved(s, topic), in)(j.ctx, func(_ int32, r *engine.Record) error { return see(r) })
+		return first, err
+	}
+	ranges, err := j.c.Ranges(j.ctx, cluster.Written, topic)
+	for i := 0; i < len(ranges) && err == nil; i++ {
+		r := ranges[i]
+		r.From = max(r.From, at[local.Partition{Topic: topic, Number: r.Partition}].Next)
+		if r.From < r.End {
+			err = j.c.Read(j.ctx, r, func(x changelog.Record) error {
+				return see(&engine.Record{Time: x.Timestamp, Headers: HeadersOf(&x)})
+			})
+		}
+	}
+	return first, err
 }
 
 // visitWaiting visits at least the earliest waiting place of each partition.

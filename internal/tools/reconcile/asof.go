@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"hash/maphash"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -31,9 +32,13 @@ type asOfJoins struct {
 // versionedInput is the topic of a versioned table.
 type versionedInput struct {
 	*text.Topic
-	joins   []*graph.Node
-	reached map[int32]int64 // the largest event time, by partition
-	newest  int64           // of all partitions
+	joins    []*graph.Node
+	disorder int64           // see graph.Sorting
+	reached  map[int32]int64 // the largest event time, by partition
+	newest   int64           // of all partitions
+	// keys has the hashes of the keys so far. It is nil if they are not all known.
+	keys map[uint64]bool
+	room int
 
 	hasBackdatedRow    bool
 	hasBackdatedChange bool // such a row may have replaced another
@@ -41,7 +46,7 @@ type versionedInput struct {
 
 func (v *view) newAsOfJoins(tables map[string]*tableInput) asOfJoins {
 	all := asOfJoins{tables: make(map[string]*versionedInput), oldestMiss: make(map[string]int64)}
-	if v.inOrder == nil || !v.is(withLog) {
+	if !v.graph.IsOrdered || !v.is(withLog) {
 		return all
 	}
 	for topic, t := range tables {
@@ -49,7 +54,10 @@ func (v *view) newAsOfJoins(tables map[string]*tableInput) asOfJoins {
 		if len(joins) == 0 {
 			continue
 		}
-		in := &versionedInput{joins: joins, reached: make(map[int32]int64)}
+		in := &versionedInput{joins: joins, disorder: v.inputs[topic].Disorder, reached: make(map[int32]int64)}
+		if v.Start == nil {
+			in.keys, in.room = make(map[uint64]bool), int(v.Memory/256)/len(tables)
+		}
 		in.Topic, _ = v.catalog.Topic(topic)
 		for n := range v.counts[topic] {
 			in.reached[n] = v.atStart[local.Partition{Topic: topic, Number: n}].Meta.PartitionTime
@@ -60,8 +68,8 @@ func (v *view) newAsOfJoins(tables map[string]*tableInput) asOfJoins {
 	return all
 }
 
-// seeRow sees the records of joined tables. mayReplace is false if the key had no other row before.
-func (a *asOfJoins) seeRow(p local.Partition, r *engine.Record, mayReplace bool) {
+// seeRow sees the records of joined tables.
+func (a *asOfJoins) seeRow(p local.Partition, r *engine.Record) {
 	in := a.tables[p.Topic]
 	if in == nil {
 		return
@@ -70,7 +78,16 @@ func (a *asOfJoins) seeRow(p local.Partition, r *engine.Record, mayReplace bool)
 	if err != nil { // no task has made a row of it
 		return
 	}
-	if at < in.reached[p.Number] {
+	// Even the same value may replace a row: a backdated one falls between two earlier values.
+	key := maphash.Bytes(hashSeed, r.Key)
+	mayReplace := in.keys == nil || in.keys[key]
+	if len(in.keys) < in.room && in.keys != nil {
+		in.keys[key] = true
+	} else {
+		in.keys = nil
+	}
+	// Within the delay, a topic that sorts has put the row in its place.
+	if at < in.reached[p.Number]-in.disorder {
 		in.hasBackdatedRow, in.hasBackdatedChange = true, in.hasBackdatedChange || mayReplace
 	}
 	in.reached[p.Number], in.newest = max(in.reached[p.Number], at), max(in.newest, at)

@@ -25,10 +25,6 @@ type doubt struct {
 	concerns func(diff.Row) bool
 	// isByTrail is set if only view.trail can narrow it.
 	isByTrail bool
-	// tasks has the partitions of the node's tasks that have given rise to it; nil stands for all.
-	tasks []int32
-	// needsKeys is set if only view.keysOf can narrow it to its tasks.
-	needsKeys bool
 }
 
 // raise returns the doubt with this node and text. A new one concerns all rows. It has no effect if
@@ -64,11 +60,8 @@ func (v *view) doubtsOf(t *target) (own []doubt) {
 		if !t.upstream[d.node] {
 			continue
 		}
-		if d.kind == pastGrace && (v.isDecidedAt(d.node) || v.hasCountedAll(d.node)) {
-			continue
-		}
-		tasks, isForAll := v.tasksOf(d)
-		if !isForAll && len(tasks) == 0 {
+		// An end of order further downstream does not change which records are late at the node.
+		if d.kind.needsDisorder && v.isDecided(v.upstream(d.node)) && d.kind != nudgedClock {
 			continue
 		}
 		x := doubt{kind: d.kind, why: d.why, concerns: all}
@@ -81,11 +74,9 @@ func (v *view) doubtsOf(t *target) (own []doubt) {
 		} else if d.kind == compactedInput {
 			x.endAt(v.uncompactedFrom(t, d.node))
 		}
-		if !isForAll {
-			v.narrowToTasks(&x, t, d.node, tasks)
-		}
 		own = append(own, x)
 	}
+	own = append(own, v.doubtLastEvents(t)...)
 	own = append(own, v.doubtEmptyGroups(t)...)
 	own = append(own, v.doubtUnchanged(t)...)
 	if !v.isWhole(t) && !t.HasEvents && t.upstream.has(v.maySpareUpdates) {
@@ -114,7 +105,7 @@ func (v *view) doubtsOf(t *target) (own []doubt) {
 			return r.Want == nil || !t.HasEvents
 		}})
 	}
-	isDecided := v.isDecided(t)
+	isDecided := v.isDecided(t.upstream)
 	return slices.DeleteFunc(own, func(d doubt) bool {
 		isRuledOut := d.kind.needsDisorder && isDecided
 		return isRuledOut || !v.is(d.kind.in)
@@ -127,7 +118,8 @@ func (f *facts) isWhole(t *target) bool { return t.store != nil || f.Start == ni
 
 // maySpareUpdates reports whether timing decides for which keys a node passes a table's updates on.
 func (f *facts) maySpareUpdates(n *graph.Node) bool {
-	passes := n.Keys == graph.SameKeys && (n.OnlyMaps || n.OnlyForwards || sendsUpdates(n) || isOnCommit(n) || isFinal(n))
+	passesAll := n.OnlyMaps || n.OnlyForwards || n.StreamsUpdates() || isOnCommit(n) || isFinal(n)
+	passes := n.Keys == graph.SameKeys && passesAll
 	if passes || !slices.ContainsFunc(n.Parents, func(m *graph.Node) bool { return m.Sends == graph.Updates }) {
 		return false
 	}
@@ -169,12 +161,12 @@ func (f *facts) doubtEmptyGroups(t *target) (own []doubt) {
 		// State downstream has absorbed the extra row, so any of its rows may differ. Elsewhere an
 		// emptied group explains only a row that one side lacks.
 		changesOthers := t.upstream.has(func(m *graph.Node) bool {
-			return m != n && f.upstream(m)[n] && isComputed(m) && !sendsUpdates(m) && !isOnCommit(m)
+			return m != n && f.upstream(m)[n] && isComputed(m) && !m.StreamsUpdates() && !isOnCommit(m)
 		})
 		// For a plain Count that row must be 0, or a lost count would be excused. A topic that is read
 		// from a savepoint on is exempt: its row may have returned to an earlier value.
 		showsZero := n.EmptiesToZero && f.isWhole(t) && !t.upstream.has(func(m *graph.Node) bool {
-			passes := m.OnlyForwards || sendsUpdates(m) || isOnCommit(m) || f.Input[m] != nil || f.Output[m] != nil
+			passes := m.OnlyForwards || m.StreamsUpdates() || isOnCommit(m) || f.Input[m] != nil || f.Output[m] != nil
 			return m != n && f.upstream(m)[n] && !passes
 		})
 		mayBeEmpty := func(value []byte) bool {
@@ -201,9 +193,8 @@ func (v *view) doubtUnchanged(t *target) (own []doubt) {
 		if !v.Env.KeepsAborted && !v.upstream(n).has(isUnsure) {
 			continue
 		}
-		showsRepeats := t.HasEvents || t.upstream.has(func(m *graph.Node) bool {
-			return v.upstream(m)[n] && (v.countsUpdates(m) || v.hasClock(m))
-		})
+		showsRepeats := t.HasEvents || v.withStores.HistoryNeeded(n, t.ends...) >= graph.UpToFunction ||
+			t.upstream.has(func(m *graph.Node) bool { return v.upstream(m)[n] && v.hasClock(m) })
 		// A repeat changes no last value, but it may be all that a topic has of a row since the start.
 		isPartial := !v.isWhole(t)
 		own = append(own, doubt{kind: unchangedRows, why: unchangedRows.say(n.Label()),
@@ -238,7 +229,7 @@ func (f *facts) keepsRows(t *target) bool {
 	return !t.upstream.has(func(n *graph.Node) bool {
 		aggregates := n.Sends == graph.Updates && n.Order == graph.RecordOrder && f.StoreOf(n).Layout.Form != state.BySession
 		mapsAll := n.OnlyMaps && recompute.Stops(cmp.Or(n.OnError, f.Env.OnProcess)) // else a failure leaves the record out
-		passes := mapsAll || n.OnlyForwards || sendsUpdates(n) || isFinal(n) || isOnCommit(n) ||
+		passes := mapsAll || n.OnlyForwards || n.StreamsUpdates() || isFinal(n) || isOnCommit(n) ||
 			f.Input[n] != nil || f.Output[n] != nil && !f.Output[n].Dynamic
 		return f.upstream(n).has(keepsState) && (n.Keys != graph.SameKeys || !passes && (!aggregates || f.mayDelete(n)))
 	})
@@ -251,52 +242,32 @@ func (f *facts) mayDelete(n *graph.Node) bool {
 		s.Value.Type().Kind() == reflect.Pointer)
 }
 
-// doubtOperators finds the operators whose results depend on more than other orders can show.
+// doubtOperators finds the operators whose results depend on timing.
 func (v *view) doubtOperators() {
-	v.doubtDisorder()
 	for _, n := range v.Nodes {
-		up := v.upstream(n)
-		isRacy, seesCommits := v.isRacy(up) && !v.inOrder[n], up.has(isOnCommit)
-		_, isTimed := recompute.GraceOf(v.Flow, n)
-		isTimed = isTimed || v.hasTimers[n]
-		countsUpdates := v.countsUpdates(n)
-		switch {
-		case isRacy && n.Order == graph.ClockOrder && !n.IsProcessor: // for those, see doubtTasks
-			v.raise(partitionOrder, n, n.Label())
-		case v.wasDual && n.Order == graph.ClockOrder && n.Sends == graph.Updates:
+		if v.dependsOnOrder(n) {
+			v.doubtOrder(n)
+		}
+		if v.wasDual && n.Order == graph.ClockOrder && n.SendsUpdates() {
 			v.raise(earlyRows, n, n.Label())
-		case seesCommits && (countsUpdates || n.Order == graph.ClockOrder && !n.IsProcessor):
-			v.raise(updatesByCommit, n, n.Label())
-		case countsUpdates && isRacy && v.hasRacyUpdates(up):
-			v.raise(updatesByOrder, n, n.Label())
-		case joinsTable(n) && isRacy && (v.Env.MaxIdle < 0 || v.tableOf(n).has(isComputed)):
-			v.raise(rowByOrder, n, n.Label())
-		case (joinsTable(n) || n.IsProcessor) && v.rowsOf(n).has(isOnCommit):
-			v.raise(rowByCommit, n, n.Label())
-		case isTimed && up.has(func(m *graph.Node) bool { return v.isReread(m, isRacy) || v.isLoop(m) }):
-			// The replay reads such a topic from the log, so it does not see the lag of its records.
-			v.raise(lateBySpeed, n, n.Label())
-		case isTimed && isRacy && v.isRetimedAfterRepartition(n):
-			// The witness sees records only with the times that they have in the repartition topic.
-			v.raise(lateBySpeed, n, n.Label())
+		}
+		if isOnCommit(n) {
+			for _, m := range v.needingEarlier(n) {
+				v.raise(updatesByCommit, m, m.Label())
+			}
+		}
+		if n.SendsUpdates() && n.Order != graph.AnyOrder && v.hasRacyUpdates(v.upstream(n)) {
+			v.doubtUpdates(n)
 		}
 	}
 }
 
-// isRetimedAfterRepartition reports whether a function has changed the time of a record between a
-// repartition topic and a node. That it could is not enough: most such functions only read the time
-// or set a header, and the doubt would excuse every wrong row downstream.
-func (v *view) isRetimedAfterRepartition(n *graph.Node) bool {
-	readsRepartition := func(m *graph.Node) bool { return v.Input[m] != nil && v.Input[m].Repartition }
-	return v.upstream(n).has(func(m *graph.Node) bool {
-		return v.retimed[m] && v.Sub[m] == v.Sub[n] && v.upstream(m).has(readsRepartition)
-	})
-}
-
-// countsUpdates reports whether a node takes the updates of a table as events. The sink of a user's
-// topic does not: the Shape says what counts there.
-func (f *facts) countsUpdates(n *graph.Node) bool {
-	return slices.ContainsFunc(n.Parents, sendsUpdates) && (f.Output[n] == nil || f.Output[n].Repartition)
+// needingEarlier returns the first nodes whose results depend on more than the last updates of a
+// table.
+func (f *flow) needingEarlier(table *graph.Node) []*graph.Node {
+	all := f.withStores.Histories(table)
+	needsMore := func(n *graph.Node) bool { return all[n] >= graph.LastChosen }
+	return filter(f.withStores.Downstream(needsMore, table), needsMore)
 }
 
 // isComputed reports whether a node makes a table that is more than the rows of one topic.
@@ -338,15 +309,15 @@ func (v *view) doubtHistory() {
 			}
 		}
 		if c.Meta.IdleTime() > start.Meta.IdleTime() {
-			v.doubtNudges(sub, p.Number, &c.Meta)
+			v.doubtNudges(sub, &c.Meta)
 		}
 	}
 }
 
 // doubtNudges is for a task whose clocks have moved without a record. Behind a topic, a nudge goes
-// no further than the watermark, and witness.sent sees the records that are behind that. Only
+// no further than the watermark, and doubtLate sees the records that are behind that. Only
 // CloseIdle goes past all records.
-func (v *view) doubtNudges(sub *graph.Sub, task int32, m *meta.Meta) {
+func (v *view) doubtNudges(sub *graph.Sub, m *meta.Meta) {
 	newest := int64(-1)
 	for p, c := range v.after {
 		if !v.inputs[p.Topic].HasUpstream() {
@@ -354,13 +325,13 @@ func (v *view) doubtNudges(sub *graph.Sub, task int32, m *meta.Meta) {
 		}
 	}
 	open := slices.DeleteFunc(slices.Clone(sub.Nodes), func(n *graph.Node) bool {
-		return v.hadOnlyTimelyNudges(n, task, m)
+		return v.hadOnlyTimelyNudges(n, m)
 	})
 	if _, isFormer := m.Clocks[meta.IdleClock()]; v.Env.CloseIdle > 0 {
-		v.doubtClocks(open, task, closedIdle)
+		v.doubtClocks(open, closedIdle)
 		return
 	} else if isFormer || m.IdleTime() > newest && !v.is(withVersion) {
-		v.doubtClocks(open, task, pastAllInput)
+		v.doubtClocks(open, pastAllInput)
 		return
 	}
 	// With no topic before it, a node is nudged only while it keeps another clock back. The windows
@@ -378,7 +349,7 @@ func (v *view) doubtNudges(sub *graph.Sub, task int32, m *meta.Meta) {
 	}
 	v.doubtClocks(slices.DeleteFunc(open, func(n *graph.Node) bool {
 		return !nudged[n] || plan.OfOperator(n).FollowsTopic()
-	}), task, nudgedClock)
+	}), nudgedClock)
 }
 
 // hasClock reports whether a node may go by event time.
@@ -387,11 +358,11 @@ func (f *facts) hasClock(n *graph.Node) bool {
 	return isTimed || n.IsProcessor || f.TTLOf(n) > 0
 }
 
-// doubtClocks doubts those of some nodes that go by event time, in one task.
-func (v *view) doubtClocks(nodes []*graph.Node, task int32, k *kind) {
+// doubtClocks doubts those of some nodes that go by event time.
+func (v *view) doubtClocks(nodes []*graph.Node, k *kind) {
 	for _, n := range nodes {
 		if v.hasClock(n) {
-			v.raiseIn(task, k, n, n.Label())
+			v.raise(k, n, n.Label())
 		}
 	}
 }

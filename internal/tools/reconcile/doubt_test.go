@@ -39,7 +39,9 @@ func witnessOf(t *testing.T, b *topology.Builder) *witness {
 		t.Fatal(err)
 	}
 	o := Options{Env: engine.Env{App: "app"}, Memory: 1 << 20, Show: -1}
-	return newFacts(t.Context(), graph.GraphOf(top), o, allKeys).newView().newWitness()
+	f := newFacts(t.Context(), graph.GraphOf(top), o, allKeys)
+	f.isUnmatchedCopy = func(_ local.Partition, r *engine.Record) bool { return len(r.Headers) > 0 }
+	return f.newView().newWitness()
 }
 
 // excuses reports whether a doubt about the key "a" of the input concerns a row of a store.

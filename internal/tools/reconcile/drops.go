@@ -27,7 +27,6 @@ var forWantOfRows = []processor.Reason{processor.NoRow, processor.RowNewer, proc
 // unlistDrops removes the drops that may not have happened.
 func (x *explainer) unlistDrops(v *view) {
 	excess := v.excessLosses(x.target.upstream)
-	x.isRuledOut = len(excess) > 0
 	for site, times := range x.drops {
 		// If the application has dropped some records like that, but fewer, only an equal value shows
 		// that this key's were among them.

@@ -15,8 +15,7 @@ import (
 )
 
 func TestOrderIsNoExcuseWhereOrderedHolds(t *testing.T) {
-	decided := []*kind{moreLosses, moreLossesInOne, updatesByOrder, rowByOrder, expiryByOrder, changedRows, tooManyRows,
-		pastGrace, mixedUpdates, emptyGroups, changedBack}
+	decided := []*kind{moreLosses, moreLossesInOne, pastGrace, mixedUpdates, changedBack}
 	for _, c := range kindCases {
 		if !slices.Contains(decided, c.kind) {
 			continue
@@ -27,7 +26,6 @@ func TestOrderIsNoExcuseWhereOrderedHolds(t *testing.T) {
 			if hasDeviated {
 				s.commit(func(m *meta.Meta) { m.Marks.Order.Disorder = meta.Some(1) })
 			}
-			s.findOrdered(nil)
 			if c.fact != nil {
 				c.fact(s)
 			}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json/jsontext"
-	"maps"
 	"slices"
 	"time"
 
@@ -83,15 +82,14 @@ type place struct {
 type explainer struct {
 	*job
 	Explanation
-	target     *target
-	key        []byte
-	plain      string
-	rows       map[place][]byte
-	moved      map[place]bool       // nil until the recomputation is at the first position
-	isKeyed    map[string]bool      // by topic: its records have the keys of the store
-	times      map[place]int64      // the event time of each row
-	drops      map[dropSite][]int64 // their event times
-	isRuledOut bool                 // the recomputation has lost more records than the application
+	target  *target
+	key     []byte
+	plain   string
+	rows    map[place][]byte
+	moved   map[place]bool       // nil until the recomputation is at the first position
+	isKeyed map[string]bool      // by topic: its records have the keys of the store
+	times   map[place]int64      // the event time of each row
+	drops   map[dropSite][]int64 // their event times
 }
 
 // Explain recomputes one key of the only store in o.Stores. key is as on a command line.
@@ -156,48 +154,23 @@ func (x *explainer) run() error {
 	if err != nil {
 		return err
 	}
-	saved := x.rows
-	err = x.try(v, x.source.Live(), saved, theirs)
-	fits := !x.hasDifferences() && !x.isRuledOut
-	if err != nil || fits || !x.isRacy(x.target.upstream) || v.isInOrder(x.target) {
-		return err
-	}
-	first, firstFit := x.Explanation, x.fit()
-	err = x.try(v, x.backlog(), saved, theirs)
-	if x.fit() <= firstFit {
-		x.Explanation = first
-	}
-	return err
+	return x.recompute(v, theirs)
 }
 
-// fit rates how well the last order explains the application: by its values, then by its drops.
-func (x *explainer) fit() (score int) {
-	if x.IsConfirmed() && x.Changes > 0 {
-		score += 4
-	}
-	if !x.isRuledOut {
-		score += 2
-	}
-	if !x.hasDifferences() {
-		score++
-	}
-	return score
-}
-
-// try recomputes the key in one order.
-func (x *explainer) try(v *view, o local.Order, saved, theirs map[place][]byte) error {
+// recompute lists the steps of the key, and compares its rows with those of the application.
+func (x *explainer) recompute(v *view, theirs map[place][]byte) error {
 	x.Explanation = Explanation{Store: x.Store, Key: x.Key, IsCompared: x.target.unfit == "",
 		Steps: []Step{}, Differences: []diff.Row{}, Doubts: []string{}}
-	x.rows, x.moved = make(map[place][]byte), nil
 	x.times, x.drops = make(map[place]int64), make(map[dropSite][]int64)
 	for p := range theirs {
-		x.rows[p] = nil
+		if _, isSaved := x.rows[p]; !isSaved {
+			x.rows[p] = nil
+		}
 	}
-	maps.Copy(x.rows, saved)
 	w := v.newWitness()
 	step := func(t *local.Task, rec *engine.Rec, from local.Origin) error { return x.step(v, t, rec, from) }
-	if err := x.replay(v, o, w.watch(local.Hooks{Step: step, Dropped: x.dropped}), w, func(r *recompute.Run) error {
-		if err := r.ApproachWithin(v.before, v.passed, x.catalog); err != nil {
+	if err := x.replay(w, local.Hooks{Step: step, Dropped: x.dropped}, func(r *recompute.Run) error {
+		if err := x.approach(w, r); err != nil {
 			return err
 		}
 		x.moved = make(map[place]bool)
@@ -210,7 +183,7 @@ func (x *explainer) try(v *view, o local.Order, saved, theirs map[place][]byte) 
 	}
 	if x.target.unfit != "" {
 		x.skip(x.target.name + ": " + x.target.unfit)
-	} else if err := x.compareKey(v, o, theirs); err != nil {
+	} else if err := x.compareKey(v, theirs); err != nil {
 		return err
 	}
 	x.unlistDrops(v)
@@ -218,7 +191,7 @@ func (x *explainer) try(v *view, o local.Order, saved, theirs map[place][]byte) 
 }
 
 // compareKey compares the key with the store, and its expired windows with the outputs.
-func (x *explainer) compareKey(v *view, o local.Order, theirs map[place][]byte) error {
+func (x *explainer) compareKey(v *view, theirs map[place][]byte) error {
 	t, gone := x.compareRows(v, theirs)
 	if t.needsTrail() {
 		j, own := x.subJob(), *x.target
@@ -227,14 +200,14 @@ func (x *explainer) compareKey(v *view, o local.Order, theirs map[place][]byte) 
 		if !own.hasWindows() { // the period only selects the steps
 			j.Since, j.Until = time.Time{}, time.Time{}
 		}
-		if err := v.trail.follow(j, v, o); err != nil {
+		if err := v.trail.follow(j, v); err != nil {
 			return err
 		}
 		t, gone = x.compareRows(v, theirs)
 	}
 	x.Doubts = append(x.Doubts, t.Doubts...)
 	x.Differences = append(x.Differences, t.report().Rows...)
-	return x.compareSent(v, o, gone)
+	return x.compareSent(v, gone)
 }
 
 // skip says why rows are not compared.

@@ -3,6 +3,7 @@ package reconcile
 import (
 	"context"
 
+	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/clocks"
@@ -68,18 +69,17 @@ type view struct {
 	unreadInputs  nodes              // under at-least-once, those of a stopped application
 	backlogs      []string           // repartition topics that the application has not read to the end
 	waiting       recompute.Waiting  // it accounts for other backlogs
+	inFlight      int64              // no record of yet other backlogs has an earlier place
+	letterEnds    []changelog.Range  // of the dead letter topics, between the positions
 	incomplete    map[*target]string // why rows may be absent from its log
 	overtaken     []*target          // stores whose expired windows were deleted during the read
 	journal       []correction.Entry // of `state set` and `state erase`
 
 	// Found by the recomputation.
-	tasks    []taskFacts
-	lost     []taskLosses
-	records  int64 // in the span
-	trail    trail
-	keysOf   taskKeys
-	misdated []drops.Drop // see noteMisdated; without their bytes
-	retimed  nodes        // those that have changed the time of a record
+	tasks   []taskFacts
+	lost    []taskLosses
+	records int64 // in the span
+	trail   trail
 	// missingOf is recompute.Inputs.MissingOf.
 	missingOf func(topic string) recompute.Missing
 	// limitsOf is recompute.Reach.Of after withUnread. seeRow is the hook of that Reach for rows,
@@ -89,14 +89,13 @@ type view struct {
 
 	// Derived.
 	doubts    []*doubt
-	hasTimers nodes         // the processors that may have timers of stream time
-	inOrder   nodes         // those whose records came in the order of the log
-	ends      orderEnds     // why others are not
-	thinned   []*graph.Node // sources that may have lost records to compaction
+	hasTimers nodes                    // the processors that may have timers of stream time
+	ends      map[*graph.Node]orderEnd // nil without event-time order
+	thinned   []*graph.Node            // sources that may have lost records to compaction
 }
 
 func (f *facts) newView() *view {
-	return &view{facts: f, incomplete: make(map[*target]string), retimed: make(nodes),
+	return &view{facts: f, inFlight: engine.Never, incomplete: make(map[*target]string),
 		missingOf: func(string) recompute.Missing { return recompute.Missing{} },
 		limitsOf:  func(...*graph.Node) recompute.Limits { return nil }}
 }

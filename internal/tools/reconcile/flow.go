@@ -43,20 +43,12 @@ func (set nodes) has(f func(*graph.Node) bool) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Keys(set)), f)
 }
 
+func filter(all []*graph.Node, keeps func(*graph.Node) bool) []*graph.Node {
+	return slices.DeleteFunc(slices.Clone(all), func(n *graph.Node) bool { return !keeps(n) })
+}
+
 // isRacy reports whether the log leaves open in which order records reach some nodes.
 func (f *flow) isRacy(upstream nodes) bool { return recompute.IsRacy(f.Flow, maps.Keys(upstream)) }
-
-// isLoop reports whether a source gets records from its own sub-topology. No watermark covers them.
-func (f *flow) isLoop(n *graph.Node) bool {
-	return f.Input[n] != nil && f.upstream(f.Before[n]...).has(func(m *graph.Node) bool { return f.Sub[m] == f.Sub[n] })
-}
-
-// isReread reports whether a node reads a user's topic that the topology writes, and its clock goes
-// by more than the order in that topic: by a watermark, or by other records that meet these.
-func (f *flow) isReread(n *graph.Node, meetsOthers bool) bool {
-	in := f.Input[n]
-	return in != nil && (in.Linked || meetsOthers && !in.Repartition && len(f.withLinks.Before[n]) > 0)
-}
 
 // keepsKeys reports whether the records of a node keep their keys on the way through some nodes. A
 // processor's own state is no exception: it may use the row of any key for any result.
@@ -99,9 +91,6 @@ func joinsTable(n *graph.Node) bool { return n.LooksUpRows }
 func callsOut(n *graph.Node) bool   { return n.Holds == graph.UntilAnswer }
 func keepsState(n *graph.Node) bool { return n.IsProcessor || n.WrittenStore != "" }
 
-// sendsUpdates reports whether a node makes records of the updates of a table.
-func sendsUpdates(n *graph.Node) bool { return n.Sends == graph.EachUpdate && n.Keys == graph.SameKeys }
-
 // regroupsRows reports whether a node gives the updates of a table other keys. It also takes the
 // old values back, so only the last update counts for the values behind it.
 func regroupsRows(n *graph.Node) bool { return n.Sends == graph.EachUpdate && n.Keys != graph.SameKeys }
@@ -135,7 +124,7 @@ func (f *flow) hasLooseSlots(ends ...*graph.Node) bool {
 	isOwn := func(n *graph.Node) bool { return slices.Contains(path[i].Together, n.WrittenStore) }
 	operator := f.Upstream(func(n *graph.Node) bool { return !isOwn(n) }, path[i]) // with its input
 	return !slices.ContainsFunc(operator, func(n *graph.Node) bool {
-		return !isOwn(n) && n.Sends != graph.Events && !isFinal(n) && !sendsUpdates(n)
+		return !isOwn(n) && n.Sends != graph.Events && !isFinal(n) && !n.StreamsUpdates()
 	})
 }
 

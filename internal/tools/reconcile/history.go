@@ -44,7 +44,7 @@ func (t *tally) leaveVersion(g *group) {
 			if t.ignored[expired]--; t.ignored[expired] == 0 {
 				delete(t.ignored, expired)
 			}
-			t.suspect(*row, t.excuse(*row))
+			t.count(*row, t.excuse(*row))
 		}
 		h.hasNewer[s], h.deleted[s] = true, nil
 	}

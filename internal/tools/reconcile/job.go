@@ -7,7 +7,7 @@
 //   - The log may lack something that the application has seen or done: see limits.go, doubt.go
 //     and losses.go.
 //   - A backfill may have corrected it: see replaced.go.
-//   - Another order of the partitions may give another value: see order.go.
+//   - It may depend on an order that is not promised: see order.go.
 //
 // A comparison is equal only if no result was left out. A dual run is judged in the same way: see
 // shape.go and versions.go.
@@ -30,6 +30,8 @@
 //   - Retention has removed an event that was over a minute newer than the first ones that remain
 //     in its partition.
 //   - A reset could not write the control topic.
+//   - A function reads a clock or draws lots.
+//   - The aggregate of a window depends on the order of records that several tasks have held.
 //
 // A comparison can be called equal in spite of these faults:
 //
@@ -61,7 +63,7 @@
 //     the end of the comparison.
 //   - At-least-once does not cover a missing row of a plain aggregation.
 //   - CloseIdle does not cover a wrong value in a fixed window whose tasks have dropped no late
-//     record. With ordering, it covers a task's own results only if a record came after its time.
+//     record. With ordering, it covers results only if a record came after its time.
 package reconcile
 
 import (
@@ -119,8 +121,6 @@ type job struct {
 	source  *recompute.Job
 	dir     string
 	written map[string]bool // the users' topics that a recomputation has written or chosen
-
-	hadTablesFirst bool // see retryWithRows
 }
 
 func withJob(ctx context.Context, c *admin.Client, o Options, m mode, f func(*job) error) error {

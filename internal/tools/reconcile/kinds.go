@@ -86,34 +86,12 @@ var (
 
 // The order of records is not known.
 var (
-	partitionOrder = define(kind{name: "partition_order", in: withLog | withVersion,
-		text: "<node> depends on the order in which partitions are read",
-		help: useOrdered})
-	updatesByOrder = define(kind{name: "updates_by_order", in: withLog | withVersion,
-		text: "the updates that reach <node> depend on the order in which partitions are read",
-		help: useOrdered})
-	rowByOrder = define(kind{name: "row_by_order", in: withLog | withVersion,
-		text: "which row <node> finds depends on the order in which partitions are read",
-		help: useOrdered})
-	expiryByOrder = define(kind{name: "expiry_by_order", in: withLog | withVersion,
-		text: "when rows of <node> expire depends on the order in which partitions are read",
-		help: useOrdered})
-	changedRows = define(kind{name: "changed_rows", in: withLog | withVersion,
-		text: "rows of <topic> have changed, and the log does not say when <node> saw that",
-		help: useOrdered})
-	tooManyRows = define(kind{name: "too_many_rows", in: withLog | withVersion,
-		text:   "<topic> has too many rows to see which have changed",
-		remedy: "raise --memory"})
+	openOrder = define(kind{name: "open_order", in: withLog | withVersion,
+		text: "<node> depends on an order of records that is not promised: <next step>",
+		help: "see [Order](#order)"})
 	pastGrace = define(kind{name: "past_grace", in: withLog | withVersion, needsDisorder: true,
 		text: "records came later than the grace of <node>; whether they count depends on the speed of other partitions",
-		help: useOrdered})
-	lateBySpeed = define(kind{name: "late_by_speed", in: withLog | withVersion,
-		text: "whether results are late at <node> depends on the speed of the tasks upstream",
 		help: useBatch})
-	outOfOrder = define(kind{name: "out_of_order", in: withLog | withVersion,
-		text:   "not all records have reached <node> in the order of the log",
-		remedy: useSavepoint,
-		help:   "it must be from at least a minute later"})
 	mixedUpdates = define(kind{name: "mixed_updates", in: allKeys | withVersion, needsDisorder: true,
 		text: "which updates of a table it gets depends on timing",
 		help: "`--table`, unless last values depend on `Change.Old`"})
@@ -124,29 +102,12 @@ var (
 		text: "timing decides which rows change for a moment, so one may have gone back to the value from before " +
 			"the start",
 		help: "`--store`"})
-	unstable = define(kind{name: "unstable", in: allKeys | withVersion,
-		text: "two recomputations disagree: the rows depend on the order in which partitions are read, on the " +
-			"moments of commits, or on more than the input",
-		help: useOrdered + ", unless `plan` names the operator in an \"Order:\" line"})
-	unstableWindows = define(kind{name: "unstable_windows", in: allKeys | withVersion,
-		text: "other windows of some keys depend on the order in which partitions are read",
-		help: useOrdered})
-	timerRace = define(kind{name: "timer_race", in: allKeys | withVersion,
-		text:   "records of some keys came after the time of a timer, and the log does not say whether that had fired",
-		remedy: "put InOrder before the processor",
-		help:   "or use " + useOrdered})
-	tooManyKeys = define(kind{name: "too_many_keys", in: allKeys | withVersion,
-		text:   "too many keys depend on the order in which partitions are read to keep them apart",
-		remedy: "raise --memory"})
 )
 
 // Results depend on the wall clock, or on commits.
 var (
 	updatesByCommit = define(kind{name: "updates_by_commit", in: withLog | withVersion,
 		text: "the updates that reach <node> depend on the moments of commits",
-		help: useBatch})
-	rowByCommit = define(kind{name: "row_by_commit", in: withLog | withVersion,
-		text: "which row <node> finds depends on the moments of commits",
 		help: useBatch})
 	expiryByCommit = define(kind{name: "expiry_by_commit", in: withLog | withVersion,
 		text: "when rows of <node> expire depends on the moments of commits",
@@ -224,7 +185,7 @@ var (
 // Results were not compared.
 var (
 	movedRows = define(kind{name: "moved_rows", in: withLog,
-		text:   "<number> rows are left out: the application changed them meanwhile",
+		text:   "<number> rows are left out: the application changed them meanwhile, and timing decides how",
 		remedy: "to compare them too, pause it, or give --end a savepoint"})
 	unreadPeriod = define(kind{name: "unread_period", in: allKeys,
 		text:   "the application has not read all input of the period",

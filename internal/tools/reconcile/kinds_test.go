@@ -14,10 +14,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/drops"
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
-	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
@@ -90,7 +88,7 @@ var kindCases = []kindCase{
 		s.doubtReplayOf(keyA, letterFrom(again))
 	}},
 	{kind: otherLetters, declare: counted, beside: probe{key: "b"}, fact: func(s *scene) {
-		s.countLetter(keyA, letterFrom("words"), -1)
+		s.countLetter(keyA, letterFrom("words"), got)
 	}},
 	{kind: moreLosses, declare: joined, fact: loseRecord},
 	{kind: laterStreamTime, declare: hourly, fact: func(s *scene) {
@@ -112,35 +110,36 @@ var kindCases = []kindCase{
 	}, row: probe{of: "topic out", edit: extra}, beside: probe{of: "topic out", edit: missing}, fact: func(s *scene) {
 		s.Env.KeepsAborted, s.unreadInputs = true, nodes{s.inputs["words"].Node: true}
 	}},
-	{kind: partitionOrder, declare: func(b *topology.Builder) {
+	{kind: openOrder, declare: func(b *topology.Builder) {
 		counts(shuffled(b)).Throttle("slow", time.Second).To(out)
 	}, row: probe{of: "topic out"}, beside: probe{key: "a"}},
-	{kind: updatesByOrder, declare: func(b *topology.Builder) {
-		latest(shuffled(b)).Changes(func(key string, _ topology.Change[string]) string { return key }).
+	{kind: openOrder, declare: func(b *topology.Builder) {
+		shuffled(b).GroupByKey().Count("sizes", few).Changes(func(key string, _ topology.Change[int64]) string { return key }).
 			GroupByKey().Count("r", few)
-	}, beside: probe{of: "store latest"}},
-	{kind: rowByOrder, declare: joined, fact: func(s *scene) {
-		s.Env.MaxIdle = -1
-	}},
-	{kind: expiryByOrder, declare: expiring, fact: outliveTTL},
-	{kind: changedRows, declare: joined, beside: probe{key: "b"}, fact: changeRow},
-	{kind: tooManyRows, declare: joined, fact: func(s *scene) {
-		s.Memory = 1
-		changeRow(s)
-	}},
-	{kind: pastGrace, declare: hourlyAgain, beside: probe{hour: 5}, fact: sendLate},
-	{kind: lateBySpeed, declare: func(b *topology.Builder) {
+	}, beside: probe{of: "store sizes"}},
+	{kind: openOrder, declare: joined},
+	{kind: openOrder, declare: expiring, fact: outliveTTL},
+	{kind: openOrder, declare: func(b *topology.Builder) {
 		b.Stream(words).To(topic("via"))
 		hours(b.Stream(topic("via")))
 	}},
-	{kind: lateBySpeed, declare: func(b *topology.Builder) {
+	{kind: openOrder, declare: ordered(func(b *topology.Builder) {
 		type record = processor.FixedKeyRecord[string, string]
-		hours(shuffled(b).MapRecordValues(func(r record) record { return r }))
-	}, fact: func(s *scene) {
-		s.noteRetimed(s.Nodes[slices.IndexFunc(s.Nodes, func(n *graph.Node) bool { return n.SetsTime })])
+		shuffled(b).MapRecordValues(func(r record) record { return r }).Deduplicate("seen", time.Hour, second).
+			GroupByKey().Count("r", few)
+	}), fact: func(s *scene) {
+		s.after[local.Partition{Topic: again}].Meta.Marks.Order.SetsBack = meta.Some(1)
 	}},
-	{kind: outOfOrder, declare: ordered(hourly), fact: func(s *scene) {
+	{kind: openOrder, declare: ordered(hourly), fact: func(s *scene) {
 		s.commit(func(m *meta.Meta) { m.Marks.Order.Disorder = meta.Some(1) })
+	}},
+	{kind: openOrder, declare: func(b *topology.Builder) {
+		b.Stream(words).Map(func(_, v string) (string, int64) { return v, 1 }).To(out)
+	}, row: probe{of: "topic out"}, fact: func(s *scene) {
+		s.Tables = []string{"out"}
+	}},
+	{kind: pastGrace, declare: hourlyAgain, beside: probe{hour: 5}, fact: func(s *scene) {
+		s.dropped(drops.Drop{Reason: "late", Node: s.node().Name, Topic: again, Key: keyA}, local.Origin{})
 	}},
 	{kind: mixedUpdates, declare: func(b *topology.Builder) {
 		counts(inTurn(shuffled(b))).Stream().Filter(func(string, int64) bool { return true }).To(out)
@@ -152,23 +151,10 @@ var kindCases = []kindCase{
 	}, row: probe{of: "topic out", edit: extra}, beside: probe{of: "topic out"}, fact: func(s *scene) {
 		s.Start = new(savepoint.Savepoint)
 	}},
-	{kind: unstable, declare: counted, beside: probe{key: "b"}, fact: func(s *scene) {
-		s.onTally = changeWithOrder
-	}},
-	{kind: unstableWindows, declare: hourly, row: probe{hour: 1}, beside: probe{key: "b"}, fact: func(s *scene) {
-		s.onTally = changeWithOrder
-	}},
-	{kind: timerRace, declare: regrouped, beside: probe{key: "b"}, fact: func(s *scene) {
-		s.task().agenda = []clocks.Pending{{Kind: clocks.KeyedTimers, Node: s.node()}}
-		s.onTally = changeWithOrder
-	}},
-	{kind: tooManyKeys, declare: counted, row: probe{key: "b"}, fact: func(s *scene) {
-		s.Memory, s.onTally = 1, changeWithOrder
-	}},
 	{kind: updatesByCommit, declare: func(b *topology.Builder) {
 		latest(b.Stream(words)).OnCommit().Stream().GroupByKey().Count("r", few)
 	}, beside: probe{of: "store latest"}},
-	{kind: rowByCommit, declare: func(b *topology.Builder) {
+	{kind: updatesByCommit, declare: func(b *topology.Builder) {
 		in := b.Stream(words)
 		counts(in.JoinTable(latest(in).OnCommit().Stream().ToTable("kept", few), second))
 	}},
@@ -249,7 +235,7 @@ var kindCases = []kindCase{
 	}, row: probe{of: "topic out"}, fact: func(s *scene) {
 		s.Ranges[firstWords] = local.Range{End: 1}
 	}},
-	{kind: movedRows, declare: counted, row: probe{edit: func(g *group) { g.places[later] = 1 }},
+	{kind: movedRows, declare: regrouped, row: probe{edit: func(g *group) { g.places[later] = 1 }},
 		beside: probe{key: "b"}},
 	{kind: unreadPeriod, declare: hourly, row: probe{edit: agreed}, beside: probe{key: "b"}, fact: func(s *scene) {
 		s.isBehind = true
@@ -419,8 +405,7 @@ func joined(b *topology.Builder) {
 }
 
 func groupedRows(b *topology.Builder) {
-	sizes := latest(shuffled(b)).GroupBy(func(k, v string) (string, string) { return v, k }).Count("r", few)
-	inTurn(sizes.Changes(func(key string, _ topology.Change[int64]) string { return key }))
+	b.Table("rows", words, few).OnCommit().GroupBy(func(k, v string) (string, string) { return v, k }).Count("r", few)
 }
 
 // inTurn adds a store that needs the order of a stream. The topic of a count is not sorted otherwise.
@@ -440,22 +425,11 @@ func ordered(declare func(*topology.Builder)) func(*topology.Builder) {
 
 func nudge(s *scene)      { s.commit(func(m *meta.Meta) { m.Marks.Nudged = meta.Some(9) }) }
 func outliveTTL(s *scene) { s.oldest["words"], s.task().reached = 0, 9*hourMs }
-func sendLate(s *scene) {
-	s.sent(s.inputs[again], engine.Record{Key: keyA}, local.Origin{Due: 9 * hourMs})
-}
 
 func addStoreBeforeStart(s *scene) {
 	s.Start = new(savepoint.Savepoint)
 	s.commit(func(m *meta.Meta) { m.PartitionTime = 0 })
 	s.atStart[firstWords] = s.after[firstWords]
-}
-
-func changeWithOrder(t *tally) {
-	t.note(diff.Row{Key: []byte(`"a"`), Start: text.Time(0)}, local.Order{})
-}
-
-func changeRow(s *scene) {
-	s.fetched(firstRows, []engine.Record{{Key: keyA, Value: []byte("1")}, {Key: keyA, Value: []byte("2")}})
 }
 
 func loseRecord(s *scene) {

@@ -34,9 +34,9 @@ type ledger struct {
 	isByKey bool // see walk
 }
 
-// A key of the sorter is target, hash and length of the id, id, side and place. The hash lets the
-// radix sort do all the work.
-const headSize, placeSize = 8, 9
+// A key of the sorter is target, hash and length of the id, id, side and place, and for the side
+// later a number. The hash lets the radix sort do all the work.
+const headSize = 10
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -48,7 +48,8 @@ func (j *job) newLedger() (*ledger, error) {
 	return &ledger{Sorter: extsort.Sorter{Dir: dir, Memory: min(j.Memory/16, 32<<20)}}, err
 }
 
-// put adds a row. It replaces the one with the same id, side and place. Each event has a new place.
+// put adds a row. It replaces the one with the same id, side and place. Each event has a new place,
+// and so has each value between the positions.
 func (l *ledger) put(t *target, s side, id []byte, place uint64, value []byte) error {
 	if t.HasEvents {
 		l.events, place = l.events+1, l.events
@@ -65,8 +66,12 @@ func (l *ledger) put(t *target, s side, id []byte, place uint64, value []byte) e
 		sum = crc32.Update(sum, castagnoli, value)
 	}
 	k := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16(l.key[:0], t.number), sum)
-	k = binary.BigEndian.AppendUint16(k, uint16(len(id)))
+	k = binary.BigEndian.AppendUint32(k, uint32(len(id)))
 	l.key = binary.BigEndian.AppendUint64(append(append(k, id...), byte(s)), place)
+	if s == later {
+		l.events++
+		l.key = binary.BigEndian.AppendUint64(l.key, l.events)
+	}
 	return l.Add(nil, l.key, value)
 }
 
@@ -144,7 +149,8 @@ func (l *ledger) groups(ctx context.Context, visit func(*group) error) error {
 		}
 		var head, rest []byte
 		if row != nil {
-			head, rest = row.Key()[:len(row.Key())-placeSize], row.Key()[len(row.Key())-placeSize:]
+			size := headSize + int(binary.BigEndian.Uint32(row.Key()[headSize-4:]))
+			head, rest = row.Key()[:size], row.Key()[size:]
 		}
 		if !bytes.Equal(head, g.head) {
 			if g.isEarlier = g.places[got] == 0 && g.places[earlier] > 0; g.isEarlier {

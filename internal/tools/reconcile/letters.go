@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/tools/dlq"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
@@ -12,6 +11,9 @@ import (
 
 // letter stands for the dead letters of one key.
 type letter struct{ node, topic, key string }
+
+// letterCount has their number on each side.
+type letterCount [sides]int
 
 // letterOf returns what the headers of a dead letter say. ok is false for other records.
 func (w *witness) letterOf(key []byte, headers []engine.Header) (l letter, ok bool) {
@@ -29,13 +31,17 @@ func (w *witness) letterOf(key []byte, headers []engine.Header) (l letter, ok bo
 	return l, l.node != "" && app == w.Env.App
 }
 
-func (w *witness) countLetter(key []byte, headers []engine.Header, by int) {
-	if l, ok := w.letterOf(key, headers); ok {
-		if int64(len(w.letters)) > w.Memory/4096 && w.letters[l] == 0 {
-			l.key = ""
-		}
-		w.letters[l] += by
+func (w *witness) countLetter(key []byte, headers []engine.Header, s side) {
+	l, ok := w.letterOf(key, headers)
+	if !ok {
+		return
 	}
+	if _, isKnown := w.letters[l]; !isKnown && int64(len(w.letters)) > w.Memory/4096 {
+		l.key = ""
+	}
+	count := w.letters[l]
+	count[s]++
+	w.letters[l] = count
 }
 
 func (w *witness) doubtLetter(l letter, k *kind) {
@@ -66,12 +72,11 @@ func (j *job) readLetters(w *witness) error {
 	for _, topic := range j.source.LackedCopies() {
 		w.doubtLetter(letter{node: w.inputs[topic].Node.Name, topic: topic}, replayedInside)
 	}
-	ranges, err := j.c.Ranges(j.ctx, cluster.Written, j.letterTopics()...)
-	if err != nil || len(ranges) == 0 {
-		return err
+	if len(w.letterEnds) == 0 {
+		return nil
 	}
 	replays, mayBeReplayed := j.readReplays()
-	for _, r := range ranges {
+	for _, r := range w.letterEnds {
 		period := r
 		j.between(&period)
 		err := j.c.Read(j.ctx, r, func(rec changelog.Record) error {
@@ -81,7 +86,7 @@ func (j *job) readLetters(w *witness) error {
 				return nil
 			}
 			if isInPeriod {
-				w.countLetter(rec.Key, headers, -1)
+				w.countLetter(rec.Key, headers, got)
 			}
 			mayHaveCopy := false
 			if mayBeReplayed(r, rec.Offset) {
@@ -125,13 +130,15 @@ func (w *witness) doubtReplayOf(key []byte, headers []engine.Header) bool {
 	return isInside
 }
 
-// doubtLetters compares the dead letters of both sides.
+// doubtLetters compares the dead letters of both sides. Like rows, the application has those of the
+// first position, and may have those up to the second.
 func (w *witness) doubtLetters() {
-	for l, more := range w.letters {
-		if more != 0 {
+	for l, count := range w.letters {
+		failsOnlyHere := count[got] < count[want]
+		if failsOnlyHere || count[got] > count[want]+count[later] {
 			w.doubtLetter(l, otherLetters)
 		}
-		if more > 0 { // the record fails only here, so no recomputation shows which rows it has reached
+		if failsOnlyHere { // no recomputation shows which rows the record has reached
 			w.trail.lose()
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
@@ -27,8 +28,8 @@ func (v *view) doubtLimits(t *target) (own []doubt) {
 			continue
 		}
 		from := t.completeFrom(l)
-		if l.SplitUntil > 0 {
-			from = max(from, l.SplitUntil+1)
+		for _, s := range l.Splits {
+			own = append(own, doubt{kind: d.kind, why: d.why, concerns: v.mayBeSplit(t, s)})
 		}
 		isOfEvents := !t.hasWindows() && from != engine.Never
 		if isOfEvents && l.Kind == recompute.Retention {
@@ -39,6 +40,28 @@ func (v *view) doubtLimits(t *target) (own []doubt) {
 		own = append(own, d)
 	}
 	return own
+}
+
+// mayBeSplit returns the test for the rows of a target that follow from sessions whose keys have
+// not paused since the cut.
+func (v *view) mayBeSplit(t *target, s *recompute.Split) func(diff.Row) bool {
+	store, unknown := v.catalog.Store(s.Node.WrittenStore)
+	hasKeys := unknown == nil && v.keepsKeys(s.Node, t.upstream) && !v.endsInSlots(t.upstream)
+	until, latest := make(map[string]int64), int64(-1)
+	for key, end := range s.Until {
+		latest = max(latest, end)
+		if hasKeys {
+			name, _ := store.Key.JSON([]byte(key))
+			until[text.Plain(name)] = end
+		}
+	}
+	return func(r diff.Row) bool {
+		end, isBusy := until[text.Plain(r.Key)]
+		if !hasKeys {
+			end, isBusy = latest, true
+		}
+		return isBusy && r.Start.UnixMilli() <= end
+	}
 }
 
 // withUnread extends the limits of compaction to all times if the topic has records beyond the
@@ -73,7 +96,7 @@ func (t *target) completeFrom(l recompute.Limit) int64 {
 // changed. Without ordering there is none: a record may have met a row that was long replaced.
 // Reach has no limit where the last value of each key is right, but events may still differ there.
 func (v *view) uncompactedFrom(t *target, source *graph.Node) int64 {
-	if l, ok := v.limitAt(recompute.Compaction, source, t.ends...); ok && v.isInOrder(t) {
+	if l, ok := v.limitAt(recompute.Compaction, source, t.ends...); ok && v.isInOrder(t.upstream) && !t.isAsked {
 		return t.completeFrom(l)
 	}
 	return engine.Never

@@ -3,7 +3,6 @@ package reconcile
 import (
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
@@ -99,33 +98,6 @@ func (v *view) doubtAhead(at recompute.Position) {
 	}
 }
 
-// noteMisdated notes a record that a source has dropped for its date. Only ordering recognizes such
-// a record once its time has come. An order that ranks partitions would count it, and so make the
-// results seem to depend on the order.
-func (v *view) noteMisdated(d drops.Drop) {
-	in := v.inputs[d.Topic]
-	if in != nil && in.DropsWrongDates && len(v.misdated) < mostLetters {
-		v.misdated = append(v.misdated, drops.Drop{Task: d.Task, Topic: d.Topic, Partition: d.Partition, Offset: d.Offset})
-	}
-}
-
-// misdatedIn returns the records that an order must skip, because the application has dropped them.
-func (v *view) misdatedIn(o local.Order) (names []string) {
-	if !o.RanksPartitions() || !v.is(withLog) {
-		return nil
-	}
-	isConfirmed := make(map[string]bool)
-	for _, t := range v.lost {
-		isConfirmed[t.id] = v.hasEqualTotals(taskLoss{t.id, ahead.Reason})
-	}
-	for _, d := range v.misdated {
-		if isConfirmed[d.Task] {
-			names = append(names, current.RecordName(d.Topic, d.Partition, d.Offset))
-		}
-	}
-	return names
-}
-
 // doubtUncountedAhead is for a task whose totals may be incomplete. The only other trace of a drop
 // is that the recomputation has taken a later record than the application.
 func (v *view) doubtUncountedAhead(t taskFacts, committed []meta.Meta) {
@@ -171,26 +143,6 @@ func (v *view) excessLosses(at nodes) map[taskLoss]int64 {
 	return excess
 }
 
-// mayHaveHadRows reports whether the application has found more rows than the recomputation, and
-// reading the tables first changes nothing else for a target. That is so if they were written
-// before a stream with older timestamps.
-func (v *view) mayHaveHadRows(t *target) bool {
-	if v.graph.IsOrdered || t.upstream.has(v.followsOthers) {
-		return false
-	}
-	joins := make(nodes)
-	mindsOrder := func(n *graph.Node) bool { return t.upstream[n] && (isComputed(n) || len(v.Before[n]) > 1) }
-	for topic, table := range v.tableInputs() {
-		if in := v.inputs[topic]; in != nil && slices.ContainsFunc(v.Downstream(nil, in.Node), mindsOrder) {
-			return false
-		}
-		for _, n := range table.joins {
-			joins[n] = t.upstream[n]
-		}
-	}
-	return len(v.excessLosses(joins)) > 0
-}
-
 // keepsValues reports whether an early clock at a node cannot have changed the values of a target.
 // That holds for fixed windows that have dropped no record, if no other state follows them.
 func (v *view) keepsValues(n *graph.Node, t *target) bool {
@@ -221,20 +173,6 @@ func (v *view) hasDroppedNoLate(n *graph.Node) bool {
 		}
 	}
 	return isCounted
-}
-
-// hasCountedAll reports whether all records of a node have reached their windows, both in the
-// application and in the recomputation. Then it does not matter which could have been late.
-func (v *view) hasCountedAll(n *graph.Node) bool {
-	committed := v.byTask(v.after)
-	mayHaveDropped := func(task taskLosses) bool {
-		if task.sub != v.Sub[n] {
-			return false
-		}
-		hasLate := task.totals.Lost[string(processor.Late)].Records > 0
-		return hasLeftOutRemarks(committed[task.id]) || hasLate
-	}
-	return v.hasDroppedNoLate(n) && !slices.ContainsFunc(v.lost, mayHaveDropped)
 }
 
 // hasRemarks reports whether the offsets of a task have remarks. Long metadata leaves them all out.

@@ -1,249 +1,283 @@
 package reconcile
 
 import (
-	"hash/crc32"
-	"hash/maphash"
-	"maps"
+	"fmt"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
-	"github.com/kolkstreams/kolk/internal/engine/text"
-	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 )
 
-// The log does not say in which order partitions were read, and the graph does not say whether a
-// function minds. So rows that differ are recomputed in other orders. If one of them changes, the
-// function does mind, and no difference in its store or topic counts: the orders are only a sample.
-//
-// Timers are another matter. Behind a watermark, a record may come before or after a timer that is
-// due earlier. There is a first and a last moment for each timer, and an order for each. So only
-// the keys that differ between these two are in doubt.
-//
-// Records that operators have held need two more orders: see released.go.
+// A recomputation has one order. So where a node depends on an order that is not promised, no
+// difference downstream counts. The order of one partition is always promised. That of several is
+// promised by event-time order, up to its exceptions, and unless a task has committed that it has
+// deviated from it.
 
-// live is the order of an application that keeps up with its producers.
-func (j *job) live() local.Order {
-	o := j.source.Live()
-	if j.hadTablesFirst {
-		o.Stage = j.backlog().Stage
-	}
-	return o
+// orderEnd says why event-time order ends at a node.
+type orderEnd struct {
+	next        string // the step for the user
+	isDelay     bool   // records only come later than their places
+	isDeviation bool
 }
 
-// eager is live, with the watermarks as early as possible.
-func (j *job) eager() local.Order {
-	o := j.live()
-	o.Disorder, o.IsEager = 0, true
-	return o
-}
-
-// backlog is the order of one that has the tables first, and whose watermarks lag.
-func (f *facts) backlog() local.Order {
-	tables := f.tableInputs()
-	return local.Order{Stage: func(p local.Partition) int {
-		if tables[p.Topic] != nil {
-			return -1
-		}
-		return 0
-	}}
-}
-
-const mostRotations = 8
-
-// rotations returns orders that read one partition after the other. If there are few partitions,
-// each is the first once, and the last once. Any two are read in both orders.
-func (v *view) rotations() (all []local.Order) {
-	tables := v.tableInputs()
-	maps.DeleteFunc(tables, func(_ string, t *tableInput) bool { // the order may matter to a computed table itself
-		return !slices.ContainsFunc(t.joins, func(n *graph.Node) bool { return !v.tableOf(n).has(isComputed) })
-	})
-	streams := slices.DeleteFunc(slices.SortedFunc(maps.Keys(v.Ranges), byName), func(p local.Partition) bool {
-		return tables[p.Topic] != nil || v.Ranges[p].From == v.Ranges[p].End
-	})
-	n := max(2, len(streams))
-	for topic := range v.inputs {
-		n = max(n, int(v.counts[topic]))
-	}
-	for i := range min(n, mostRotations) {
-		turn := func(at, of int) int { return (at + i*n/min(n, mostRotations)) % of }
-		if n > mostRotations && i == 1 {
-			turn = func(at, of int) int { return of - 1 - at }
-		}
-		all = append(all, local.Order{
-			Stage: func(p local.Partition) int {
-				if at := slices.Index(streams, p); at >= 0 {
-					return turn(at, len(streams))
-				}
-				return -1
-			},
-			Rank: func(p local.Partition) int {
-				topic := int(crc32.ChecksumIEEE([]byte(p.Topic))>>18) * (1 - i%2*2)
-				return topic<<16 + turn(int(p.Number), int(v.counts[p.Topic]))
-			},
-		})
-	}
-	return all
-}
-
-// hasOpenOrder reports whether the order of the partitions may change the rows of a target. The
-// last event of a key may come from any task.
-func (f *facts) hasOpenOrder(t *target) bool {
-	return t.isAsked || f.isRacy(t.upstream) || t.upstream.has(f.followsOthers)
-}
-
-// stability is what recomputations in several orders have shown of a target.
-type stability struct {
-	hasRaces        bool // it follows timers that fire by a watermark
-	isInOrder       bool // see view.isInOrder
-	hasFixedWindows bool // all orders give a record the same windows
-	// changed has the hashes of the keys that have changed, and of their fixed windows. A value is
-	// true if that casts doubt on all rows.
-	changed map[uint64]bool
-	room    int // for hashes; with more, all rows are in doubt
-}
-
-func (v *view) newStability(t *target) *stability {
-	return &stability{changed: make(map[uint64]bool), room: int(v.Memory/128) / max(1, len(v.targets)),
-		isInOrder: v.isInOrder(t),
-		hasRaces:  t.upstream.has(func(n *graph.Node) bool { return v.hasTimers[n] && v.isRacy(v.upstream(n)) }),
-		hasFixedWindows: t.hasWindows() && !t.upstream.has(func(n *graph.Node) bool {
-			return n.IsProcessor || v.StoreOf(n).Layout.Form == state.BySession
-		})}
-}
-
-var hashSeed = maphash.MakeSeed()
-
-// hashes returns the hash of a row's key, and that of the row. They differ only for fixed windows.
-func (s *stability) hashes(r diff.Row) (key, row uint64) {
-	if key = maphash.String(hashSeed, text.Plain(r.Key)); !s.hasFixedWindows {
-		return key, key
-	}
-	return key, maphash.Comparable(hashSeed, [2]uint64{key, uint64(r.Start.UnixMilli())})
-}
-
-// note notes a row that has changed in an order.
-func (s *stability) note(r diff.Row, o local.Order) {
-	if s.isInOrder && o.RanksPartitions() {
+// findOrdered sets view.ends. covered has the joins that a delay has not harmed: see asof.go.
+func (v *view) findOrdered(covered nodes) {
+	if !v.graph.IsOrdered || v.Env.KeepsAborted {
 		return
 	}
-	if key, row := s.hashes(r); len(s.changed) <= s.room {
-		s.changed[row] = s.changed[row] || !s.hasRaces || o.IsLazy
-		if key != row {
-			s.changed[key] = false
+	v.ends = make(map[*graph.Node]orderEnd)
+	endAt := func(cause *graph.Node, isDelay bool, all ...*graph.Node) {
+		next := fmt.Sprintf("event-time order ends at %q, so compare what comes before, or use --file", cause.Label())
+		for _, n := range all {
+			if old, isEnd := v.ends[n]; !isEnd || old.isDelay {
+				v.ends[n] = orderEnd{next: next, isDelay: isDelay}
+			}
+		}
+	}
+	for p, c := range v.after {
+		in := v.inputs[p.Topic]
+		if in.Pattern != nil || in.TakesAnyOrder { // Build has found that no last value depends on the latter
+			continue
+		}
+		endAt(in.Node, in.IsSorted, v.mindDelay(in, covered)...)
+		hasSetBack := c.Meta.Marked().Order.SetsBack.Or(0) > 0
+		for _, n := range v.Sub[in.Node].Nodes {
+			if hasSetBack && (n.SetsTime || n.IsProcessor) {
+				endAt(n, false, filter(v.Downstream(nil, v.After[n]...), v.hasClock)...)
+			}
+		}
+	}
+	exceptions := v.graph.HarmfulExceptions(func(join *graph.Node) bool { return covered[join] })
+	if v.is(withVersion) { // each version has released held records up to a time of its own
+		exceptions = v.graph.OrderExceptions()
+	}
+	for _, x := range exceptions {
+		if x.Why != graph.PeriodicTimers || v.upstream(x.Node).has(v.hasPeriodicTimers) {
+			endAt(x.Cause, x.IsDelay(), x.Node)
+		}
+	}
+	for p := range v.after {
+		if !v.hasDeviated(p) {
+			continue
+		}
+		for _, in := range v.Sub[v.inputs[p.Topic].Node].Inputs { // only one offset of a task has the mark
+			v.ends[in.Node] = orderEnd{next: v.afterDeviation(), isDeviation: true}
 		}
 	}
 }
 
-// whyUnstable returns the excuse for a row that differs, or nothing. isForAll is set if then no
-// difference in the target counts.
-func (s *stability) whyUnstable(r diff.Row) (why string, isForAll bool) {
-	key, row := s.hashes(r)
-	_, hasChanged := s.changed[key]
-	switch {
-	case len(s.changed) > s.room:
-		return tooManyKeys.say(), false
-	case s.changed[row]:
-		return unstable.say(), true
-	case hasChanged && s.hasRaces:
-		return timerRace.say(), false
-	case hasChanged: // only another window of the key has changed, so other keys still count
-		return unstableWindows.say(), false
+// afterDeviation returns the next step for a task that has deviated from event-time order.
+func (f *facts) afterDeviation() string {
+	const cause = "records came later than the declared delay, or before the switch to event-time order, so "
+	if f.is(withVersion) {
+		return cause + "start a dual run from a later savepoint"
 	}
-	return "", false
+	return cause + "give --start a savepoint from at least a minute after that"
 }
 
-// findUnstable sets the stability of some tallies.
-func (j *job) findUnstable(v *view, tallies []*tally) error {
-	if len(tallies) == 0 {
+// hasDeviated reports whether the task of a partition has not kept to event-time order.
+func (v *view) hasDeviated(p local.Partition) bool {
+	if in := v.inputs[p.Topic]; in.IsInternal() && !in.IsSorted { // it has no places
+		return false
+	}
+	own, theirs := v.after[p].Meta, v.rival[p].Meta
+	if v.is(withVersion) && (!v.hasKeptOrder(theirs) || recompute.LoadOf(theirs) != recompute.LoadOf(own)) {
+		return true
+	}
+	return !v.hasKeptOrder(own)
+}
+
+// mindDelay returns the nodes at which order ends because the records of an input may come after
+// their places. No task notes that as a deviation.
+func (v *view) mindDelay(in *graph.Input, covered nodes) []*graph.Node {
+	hasNoTimers := in.Delay == graph.MaybeTimers && !v.upstream(in.Node).has(v.hasPeriodicTimers)
+	if in.Delay == graph.NoDelay || hasNoTimers {
 		return nil
 	}
-	// Even without a race, a second run finds functions that read a clock or draw lots.
-	orders := []local.Order{j.live(), j.backlog()}
-	if slices.ContainsFunc(tallies, func(t *tally) bool { return j.hasOpenOrder(t.target) }) {
-		orders = append(orders, v.rotations()...)
+	behind := v.Downstream(nil, in.Node)
+	if !in.IsSorted || !slices.ContainsFunc(behind, func(n *graph.Node) bool { return covered[n] }) {
+		return []*graph.Node{in.Node}
 	}
-	if slices.ContainsFunc(tallies, func(t *tally) bool { return t.upstream.has(isOnCommit) }) {
-		each := j.live()
-		each.MergesNothing = true
-		orders = append(orders, each)
-	}
-	if slices.ContainsFunc(tallies, func(t *tally) bool { return t.hasRaces }) {
-		orders[0].Disorder = 0
-		for i := range orders {
-			orders[i].IsLazy = true
-		}
-		orders = append(orders, j.live(), j.eager())
-	}
-	if !slices.ContainsFunc(tallies, func(t *tally) bool { return !t.isInOrder }) {
-		orders = slices.DeleteFunc(orders, func(o local.Order) bool { return o.RanksPartitions() })
-	}
-	if slices.ContainsFunc(tallies, func(t *tally) bool { return t.isInOrder }) {
-		orders = append(orders, orders[0]) // their second run
-	}
-	var first *ledger
-	for _, o := range orders {
-		var err error
-		first, err = j.tryOrder(v, o, []local.Goal{j.lastGoal(v)}, tallies, first)
-		if err != nil {
-			return err
-		}
-	}
-	if err := first.Discard(); err != nil {
-		return err
-	}
-	return j.tryTurns(v, tallies)
+	return slices.DeleteFunc(behind, func(n *graph.Node) bool {
+		isStateless := !keepsState(n) && n.Order == graph.AnyOrder && n.Holds == graph.HoldsNothing
+		return isStateless || covered[n]
+	})
 }
 
-// tryOrder recomputes some targets from goal to goal, and marks the keys whose rows are not those
-// of first. It uses first up, and returns a copy. If first is nil, it returns its own rows.
-func (j *job) tryOrder(v *view, o local.Order, goals []local.Goal, tallies []*tally, first *ledger) (
-	_ *ledger, err error) {
-	next, err := j.newLedger()
-	if err != nil {
-		return nil, err
+// whyOpen returns the next step if event time does not decide the order on the way to some nodes.
+// Else it returns "".
+func (v *view) whyOpen(up nodes) string {
+	switch {
+	case !v.graph.IsOrdered:
+		return "build the topology with New in place of NewUnordered"
+	case v.ends == nil:
+		return "that needs exactly-once"
 	}
-	defer func() {
-		if err != nil {
-			next.Discard()
+	for _, n := range slices.Backward(v.Nodes) { // an operator names its cause better than a topic does
+		if end, isEnd := v.ends[n]; isEnd && up[n] {
+			return end.next
 		}
-	}()
-	l, s := next, want
-	if first != nil {
-		l, s = first, got
-		defer first.Discard()
 	}
-	byNumber := make([]*tally, len(j.targets))
-	for _, t := range tallies {
-		byNumber[t.number] = t
+	return ""
+}
+
+// isInOrder reports whether event time decides the order on the way to some nodes.
+func (v *view) isInOrder(up nodes) bool { return v.whyOpen(up) == "" }
+
+// doubtOrder doubts the results of a node, unless its records are in order. Of several such nodes
+// on a path, the user is told of one.
+func (v *view) doubtOrder(n *graph.Node) {
+	up := v.upstream(n)
+	isTold := slices.ContainsFunc(v.doubts, func(d *doubt) bool { return d.kind == openOrder && up[d.node] })
+	if why := v.whyOpen(up); why != "" && !isTold {
+		v.raise(openOrder, n, n.Label(), why)
 	}
-	keeps := j.keeps()
-	hooks, err := j.recomputed(func(t *target, partition int32, key, value []byte, at int64) error {
-		if byNumber[t.number] == nil {
-			return nil
+}
+
+// doubtUpdates is for a table that several partitions feed. Its last rows may be the same in any
+// order, and the updates on the way to them not.
+func (v *view) doubtUpdates(table *graph.Node) {
+	for _, n := range v.needingEarlier(table) {
+		if v.upstream(n).has(v.takesAnyOrder) {
+			v.raise(openOrder, n, n.Label(), "only the last values of the aggregate before it are, so compare its store")
 		}
-		return l.take(t, s, partition, key, value, at, keeps)
+		v.doubtOrder(n)
+	}
+}
+
+func (f *flow) takesAnyOrder(n *graph.Node) bool {
+	return f.Input[n] != nil && f.Input[n].TakesAnyOrder
+}
+
+// dependsOnOrder reports whether several partitions, or the clocks that they move, may change the
+// results of a node. For late records and expired rows, see doubtLate and doubtTasks.
+func (v *view) dependsOnOrder(n *graph.Node) bool {
+	up := v.upstream(n)
+	_, isTimed := recompute.GraceOf(v.Flow, n)
+	isTimed = isTimed || v.hasTimers[n]
+	// The recomputation reads such a topic from the log, so it does not see the lag of its records.
+	followsReread := up.has(func(m *graph.Node) bool { return v.Input[m] != nil && v.Input[m].Linked })
+	if isTimed && followsReread || v.followsOthers(n) {
+		return true
+	}
+	if !v.isRacy(up) { // other partitions still nudge its clock, and no recomputation shows when
+		return v.hasClock(n) && up.has(func(m *graph.Node) bool { return v.ends[m].isDeviation })
+	}
+	return v.mindsOrder(n) && v.hasRacyUpdates(up) && !v.awaitsDelayed(n)
+}
+
+// awaitsDelayed reports whether a node has windows, and its records are at worst delayed. Windows
+// wait for those, so plan promises the same last rows.
+func (v *view) awaitsDelayed(n *graph.Node) bool {
+	hasWindows := n.Windows != nil && n.SendsUpdates() && v.StoreOf(n).SplitGap == 0
+	return hasWindows && v.ends != nil && !v.upstream(n).has(func(m *graph.Node) bool {
+		end, isEnd := v.ends[m]
+		return isEnd && !end.isDelay
 	})
-	if err == nil {
-		err = j.replay(v, o, hooks, nil, func(r *recompute.Run) error {
-			for _, goal := range goals {
-				if err := r.Advance(goal); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
+}
+
+// mindsOrder reports whether the events or last values of a node may depend on the order of its
+// records, also if none is late.
+func (f *flow) mindsOrder(n *graph.Node) bool {
+	if n.Order != graph.RecordOrder {
+		return n.Order == graph.ClockOrder
 	}
-	if err != nil || first == nil {
-		return next, err
+	hasCommutingWriter := func(store string) bool {
+		return slices.ContainsFunc(f.Writers[store], func(m *graph.Node) bool { return m.Commutes })
 	}
-	return next, j.walk(first, func(g *group) error {
-		t := byNumber[g.target()]
-		if _, rest := g.match(false, t.same); len(rest) > 0 && !g.isCut {
-			t.note(t.row(g.id()), o)
-		}
-		return next.putAll(t.target, g, want)
+	isOfCommuting := n.Commutes || slices.ContainsFunc(n.Together, hasCommutingWriter)
+	commutes := isOfCommuting && f.StoreOf(n).SplitGap == 0
+	getsEvents := slices.ContainsFunc(n.Parents, func(p *graph.Node) bool { return p.Sends != graph.Updates })
+	onlyCombinesRows := n.Sends == graph.Updates && !getsEvents && !n.KeepsEmptyGroups
+	joinsGlobal := len(n.Globals) > 0
+	return !commutes && !onlyCombinesRows && !joinsGlobal
+}
+
+// doubtLastEvents is for a topic of which only the last event of each key counts. Nothing sorts a
+// user's topic, so that may come from any task that sends the key.
+func (v *view) doubtLastEvents(t *target) []doubt {
+	if !t.isAsked || len(t.ends) == 0 {
+		return nil
+	}
+	sink, why := t.ends[0], ""
+	hasSeveralTasks := slices.ContainsFunc(v.Sub[sink].Inputs, func(in *graph.Input) bool {
+		return v.counts[in.Full(v.Env.App)] > 1
 	})
+	hasOtherKeys := slices.ContainsFunc(sink.Upstream(), func(n *graph.Node) bool { return n.Keys == graph.OtherKeys })
+	holds := func(n *graph.Node) bool { return n.Holds == graph.UntilEventTime || v.hasTimers[n] }
+	merges := func(n *graph.Node) bool { return len(v.Before[n]) > 1 }
+	switch {
+	case len(t.ends) > 1, hasSeveralTasks && hasOtherKeys:
+		why = "several tasks may send a key, so put one Repartition before the topic"
+	case !v.isRacy(t.upstream):
+	case !v.isInOrder(t.upstream):
+		why = v.whyOpen(t.upstream)
+	case t.upstream.has(holds) && t.upstream.has(merges):
+		why = "held results meet other records, so compare with a batch job"
+	}
+	if why == "" {
+		return nil
+	}
+	return []doubt{{kind: openOrder, why: openOrder.say(t.log, why), concerns: func(diff.Row) bool { return true }}}
+}
+
+// hasKeptOrder reports whether a task has gone by the log since the start of the comparison.
+func (f *facts) hasKeptOrder(m meta.Meta) bool {
+	since := f.Copied
+	if f.Start != nil {
+		since = f.Start.Created
+	}
+	at, hasDeviated := m.Marked().Order.Disorder.Get()
+	isRecent := hasDeviated && at >= since.UnixMilli()-meta.ClockSkew
+	hasPlaces := m.IsOrdered() || m.PartitionTime < 0 // a partition without records has none
+	return hasPlaces && !m.Marked().LacksTimes && !isRecent
+}
+
+// isDecided reports whether the log also decides which records are late on the way to some nodes,
+// and which updates are sent.
+func (v *view) isDecided(up nodes) bool { return v.isInOrder(up) && !v.leavesTimingOpen(up) }
+
+// leavesTimingOpen reports whether timing has a say at nodes whose records are in order.
+func (v *view) leavesTimingOpen(up nodes) bool {
+	return up.has(func(n *graph.Node) bool {
+		return v.TimingOf(n) != 0 || v.takesAnyOrder(n) || len(n.Globals) > 0 || v.hasPeriodicTimers(n)
+	})
+}
+
+func (v *view) hasPeriodicTimers(n *graph.Node) bool {
+	isPeriodic := func(p clocks.Pending) bool { return p.Node == n && p.Kind == clocks.PeriodicTimers }
+	return slices.ContainsFunc(v.tasks, func(t taskFacts) bool { return slices.ContainsFunc(t.agenda, isPeriodic) })
+}
+
+// hadOnlyTimelyNudges reports whether no nudge has taken the clock of a node past a later record of
+// one task. Such a nudge only does early what the place of that record would do. A task notes as a
+// deviation each record that comes after a nudge has passed its place.
+func (v *view) hadOnlyTimelyNudges(n *graph.Node, m *meta.Meta) bool {
+	// A record whose time was set back is late before its place is. Expired rows have no place.
+	mayBeSetBack := v.upstream(n.Parents...).has(func(up *graph.Node) bool { return up.IsProcessor })
+	followsPlaces := !mayBeSetBack && v.TTLOf(n) <= 0 && v.isDecided(v.upstream(n))
+	// The end of the input and the idle time of 0.3.0 move clocks without such a note.
+	_, isFormer := m.Clocks[meta.IdleClock()]
+	hasEnded := m.Marked().End.Goal.IsSet
+	return v.is(withLog) && followsPlaces && !isFormer && !hasEnded
+}
+
+// isOneSided reports whether a row is absent on one side.
+func isOneSided(r diff.Row) bool { return r.Want == nil || r.Got == nil }
+
+// doubtExpiry is for a TTL whose records came in order. A delete only takes a row away, but state
+// that is computed from such rows, as a distinct count is, gets another value.
+func (v *view) doubtExpiry(n *graph.Node) {
+	v.raise(expiryByNudge, n, n.Label()).concerns = isOneSided
+	for _, m := range v.Downstream(nil, v.After[n]...) {
+		isOwn := slices.Contains(n.Together, m.WrittenStore)
+		isException := !v.isInOrder(v.upstream(m)) && m.Order != graph.AnyOrder
+		if isOwn || isException {
+			v.doubts = append(v.doubts, &doubt{kind: expiryByNudge, node: m, why: expiryByNudge.say(n.Label())})
+		}
+	}
 }

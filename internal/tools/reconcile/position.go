@@ -12,8 +12,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
@@ -26,7 +26,9 @@ import (
 //  3. Read the stable offsets.
 //
 // The rows have all that follows from the first offsets, and nothing beyond the second. So a row
-// that the records between them do not write has one right value. All other rows are left out.
+// that the records between them do not write has one right value. Any other row is right if it has
+// a value that the recomputation passes through between them. With event-time order, the first
+// position is before the earliest record that is still in a repartition topic, as in a savepoint.
 // A window counts as closed in the rows only if the clocks at the end of step 1 have closed it.
 
 func (j *job) position(stable bool) (recompute.Position, error) {
@@ -69,8 +71,19 @@ func (j *job) look(read func(*view) error) (v *view, err error) {
 	if err := j.awaitRepartitions(v); err != nil {
 		return nil, err
 	}
+	firsts, err := j.findInFlight(v)
+	if err != nil {
+		return nil, recompute.UnlessDeleted(err)
+	}
 	if err := read(v); err != nil {
 		return nil, err
+	}
+	// Later letters may be of records that the recomputation does not get to.
+	if j.is(withLog) {
+		v.letterEnds, err = j.c.Ranges(j.ctx, cluster.Written, j.letterTopics()...)
+		if err != nil {
+			return nil, err
+		}
 	}
 	if j.End == nil { // with old offsets, right rows would seem to differ
 		if err := j.c.FindOldOffsets(j.ctx); err != nil {
@@ -83,8 +96,74 @@ func (j *job) look(read func(*view) error) (v *view, err error) {
 	if err := j.findWaiting(v); err != nil {
 		return nil, err
 	}
+	var unplaced []string
+	for _, topic := range v.backlogs {
+		if first, hasPlaces := firsts[topic]; hasPlaces {
+			v.inFlight = min(v.inFlight, first)
+		} else {
+			unplaced = append(unplaced, topic)
+		}
+	}
+	v.backlogs = unplaced
 	v.doubtInFlight()
 	return v, nil
+}
+
+// findInFlight returns the earliest place in each backlog whose records have places.
+func (j *job) findInFlight(v *view) (map[string]int64, error) {
+	firsts := make(map[string]int64)
+	for _, topic := range slices.Compact(slices.Sorted(slices.Values(v.backlogs))) {
+		if !j.is(withLog) || !j.inputs[topic].IsSorted {
+			continue
+		}
+		first, err := j.source.FirstInFlight(topic, v.passed, j.End)
+		if err != nil {
+			return nil, err
+		}
+		if first > order.Beginning {
+			firsts[topic] = first
+		}
+	}
+	return firsts, nil
+}
+
+// showsEachValue reports whether a recomputation that commits after each record passes through all
+// that the application can have in a target. One step of a clock may write a row several times.
+func (v *view) showsEachValue(t *target) bool {
+	hasSteps := t.upstream.has(func(n *graph.Node) bool { return v.hasTimers[n] || n.Keys == graph.SlotKeys })
+	isOfOnePartition := !v.isRacy(t.upstream) && !v.leavesTimingOpen(t.upstream)
+	hasOneOrder := isOfOnePartition || v.isDecided(t.upstream)
+	return hasOneOrder && !t.isByValue && !v.isAhead() && (t.HasEvents || !hasSteps)
+}
+
+// matchLater takes the pairs that differ at the first position. It returns how many of their values
+// the recomputation has had between the positions, and the pairs that still differ.
+func (t *tally) matchLater(g *group, pairs []pair) (equal int64, rest []pair) {
+	var between group
+	between.cells[want] = slices.Clone(g.cells[later])
+	var lacking []pair
+	deletes := g.places[later] - len(g.cells[later])
+	for _, p := range pairs {
+		if p.got.value != nil {
+			between.cells[got] = append(between.cells[got], p.got)
+		}
+		switch {
+		case p.want.value == nil:
+		case t.HasEvents: // no later event replaces it
+			lacking = append(lacking, pair{want: p.want})
+		case p.got.value != nil:
+		case deletes > 0:
+			deletes--
+		default:
+			lacking = append(lacking, p)
+		}
+	}
+	equal, rest = between.match(t.store != nil, t.same)
+	rest = slices.DeleteFunc(rest, func(p pair) bool { return p.got.value == nil })
+	if equal == 0 && len(rest) > 0 && len(g.cells[want]) > 0 {
+		return 0, pairs // these show both sides
+	}
+	return equal, append(rest, lacking...)
 }
 
 // findWaiting accounts for the backlogs of the topics that sort sources, if the application is at
@@ -274,13 +353,4 @@ func (j *job) readTarget(v *view, t *target, into func(side) visitor) error {
 		}
 	}
 	return nil
-}
-
-// mayMeetEarlier reports whether a row from after the first position may have been joined with
-// records from before it: those were still in a repartition topic.
-func (w *witness) mayMeetEarlier(p local.Partition, offset int64) bool {
-	isInternal := func(n *graph.Node) bool { return w.Input[n] != nil && w.Input[n].IsInternal() }
-	return offset >= w.before[p].Next && slices.ContainsFunc(w.tables[p.Topic].joins, func(n *graph.Node) bool {
-		return w.upstream(n.Parents...).has(isInternal)
-	})
 }

@@ -19,7 +19,6 @@ func (v *view) isAhead() bool { return v.Env.KeepsAborted && v.isRunning }
 
 // findRanges sets what a recomputation reads.
 func (j *job) findRanges(v *view) (err error) {
-	v.findOrdered(nil)
 	for _, p := range slices.SortedFunc(maps.Keys(v.before), byName) {
 		start, end := j.source.StartOf(p), v.before[p].Next
 		if j.Start != nil && !j.inputs[p.Topic].IsInternal() && start > max(0, end) {
@@ -43,18 +42,20 @@ func (j *job) lastGoal(v *view) local.Goal {
 	return g
 }
 
-// replay opens a recomputation, and calls run. w may be nil.
-func (j *job) replay(v *view, o local.Order, h local.Hooks, w *witness, run func(*recompute.Run) error) error {
-	pass := recompute.Pass{Span: v.Span, Order: o, Hooks: h}
-	if w == nil {
-		pass.Skips = v.misdatedIn(o)
-	} else {
-		pass.Fetched = w.fetched
-		if err := j.watchReach(v, &pass); err != nil {
-			return err
-		}
+// replay opens a recomputation that a witness watches, and calls run.
+func (j *job) replay(w *witness, h local.Hooks, run func(*recompute.Run) error) error {
+	pass := recompute.Pass{Span: w.Span, Order: j.source.Live(), Hooks: w.watch(h), Fetched: w.fetched}
+	if err := j.watchReach(w.view, &pass); err != nil {
+		return err
 	}
 	return j.source.Replay(pass, run)
+}
+
+// approach takes a recomputation to the first position.
+func (j *job) approach(w *witness, r *recompute.Run) error {
+	err := r.ApproachWithin(w.before, w.passed, w.inFlight, j.catalog)
+	w.isBetween = true
+	return err
 }
 
 // watchReach lets a view know what a pass can still recompute.

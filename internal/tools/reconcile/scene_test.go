@@ -69,7 +69,6 @@ func newScene(t *testing.T, m mode, declare func(*topology.Builder)) *scene {
 	for _, sub := range s.graph.Subs {
 		s.tasks = append(s.tasks, taskFacts{sub: sub})
 	}
-	s.findOrdered(nil)
 	s.asOf = s.newAsOfJoins(s.tables)
 	return s
 }
@@ -115,7 +114,6 @@ func (s *scene) task() *taskFacts {
 
 // derive raises the doubts that follow from the facts.
 func (s *scene) derive() *scene {
-	s.findOrdered(nil)
 	s.doubtInFlight()
 	s.conclude()
 	s.doubtCopies()
@@ -136,8 +134,7 @@ func (s *scene) verdict(p probe) (diff.Verdict, []string) {
 		row := t.row(g.id())
 		row.Want, row.Got = []byte("1"), []byte("2")
 		s.leeway.tallies = map[string]*tally{name: t}
-		why, _ := s.leeway.Excuse(name, row)
-		t.count(row, why)
+		t.count(row, s.leeway.Excuse(name, row))
 	case withFile:
 		f := &fileJob{job: j, t: t.target, sheet: &s.sheet, last: math.MaxInt64,
 			ids: fields{{path: "key"}}, values: fields{{path: "value"}}}

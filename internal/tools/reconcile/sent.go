@@ -9,7 +9,6 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 )
@@ -54,14 +53,14 @@ func (x *explainer) outputs() []*target {
 }
 
 // compareSent compares the results of the key's expired windows, in another recomputation.
-func (x *explainer) compareSent(v *view, o local.Order, gone []expiredWindow) error {
+func (x *explainer) compareSent(v *view, gone []expiredWindow) error {
 	// Without any row, the recomputation may lack a window that the application has sent.
 	isAllInStore := len(gone) == 0 && len(x.rows) > 0
 	if !x.target.hasWindows() || isAllInStore {
 		return nil
 	}
 	slices.SortFunc(gone, func(a, b expiredWindow) int { return a.start.Compare(b.start) })
-	tallies, err := x.tallyOutputs(o, func(r diff.Row) bool {
+	tallies, err := x.tallyOutputs(func(r diff.Row) bool {
 		if text.Plain(r.Key) != x.plain {
 			return false
 		}
@@ -95,7 +94,7 @@ func (x *explainer) subJob() *job {
 	return &j
 }
 
-func (x *explainer) tallyOutputs(o local.Order, selects func(diff.Row) bool) ([]*tally, error) {
+func (x *explainer) tallyOutputs(selects func(diff.Row) bool) ([]*tally, error) {
 	j := x.subJob()
 	j.Since, j.Until = time.Time{}, time.Time{} // the time of a result may be after the period
 	for _, t := range x.outputs() {
@@ -105,7 +104,7 @@ func (x *explainer) tallyOutputs(o local.Order, selects func(diff.Row) bool) ([]
 	if len(j.targets) == 0 {
 		return nil, nil
 	}
-	c, err := j.compare(o)
+	c, err := j.compare()
 	if err != nil {
 		return nil, err
 	}

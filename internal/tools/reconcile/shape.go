@@ -98,8 +98,8 @@ func sinksOf(g *graph.Graph, topic string) []*graph.Node {
 
 func (f *flow) shapeOf(sinks []*graph.Node) (s Shape) {
 	hasUpdates, hasFinals, hasOthers, eachCounts := false, false, len(sinks) > 1, false
-	for _, n := range f.Upstream(func(n *graph.Node) bool { return sendsUpdates(n) || isFinal(n) }, sinks...) {
-		if sendsUpdates(n) {
+	for _, n := range f.Upstream(func(n *graph.Node) bool { return n.StreamsUpdates() || isFinal(n) }, sinks...) {
+		if n.StreamsUpdates() {
 			hasUpdates = true
 		} else if isFinal(n) {
 			hasFinals = true

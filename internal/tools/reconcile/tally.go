@@ -18,13 +18,18 @@ type Result struct {
 	Records int64    // of the inputs, or rows of the file
 	LeftOut []string // the stores and topics that have no results to compare, with the reason
 	Notes   []string // guesses about the inputs
+	// WrongEvents has the topics of events or final results that differ.
+	WrongEvents []string
+	// IsRepairable is set if more differs than surplus events, which no command takes back.
+	IsRepairable bool
+	// LacksHistory is set if a repair must start from a savepoint.
+	LacksHistory bool
 }
 
 // tally is the comparison of one target.
 type tally struct {
 	diff.Report
 	*target
-	*stability
 	history history
 	options *Options
 	doubts  []doubt
@@ -32,15 +37,14 @@ type tally struct {
 	moved   int64            // rows that the application has changed while they were read
 
 	backfilled time.Time // see view.lastBackfill
-
-	hasSuspects bool // rows differ without an excuse
-	isUnstable  bool // one of them shows that the target depends on the order
+	// showsEachValue is set if a right row has no value that the recomputation does not pass through.
+	showsEachValue bool
 }
 
 func (v *view) newTally(t *target, wanted string) *tally {
 	return &tally{Report: diff.Report{Name: t.name, Want: wanted, Got: "application"}, target: t, options: &v.Options,
-		doubts: v.doubtsOf(t), ignored: make(map[string]int64), stability: v.newStability(t),
-		backfilled: v.lastBackfill(t)}
+		doubts: v.doubtsOf(t), ignored: make(map[string]int64), backfilled: v.lastBackfill(t),
+		showsEachValue: v.showsEachValue(t)}
 }
 
 // json decodes a value. It returns nil for an absent one.
@@ -84,16 +88,6 @@ func (t *tally) count(row diff.Row, excuse string) {
 		}
 	}
 	t.Add(row, v, t.options.Show)
-}
-
-// suspect is count for a row that other orders may excuse.
-func (t *tally) suspect(row diff.Row, excuse string) {
-	if excuse == "" {
-		var isForAll bool
-		excuse, isForAll = t.whyUnstable(row)
-		t.hasSuspects, t.isUnstable = true, t.isUnstable || isForAll
-	}
-	t.count(row, excuse)
 }
 
 func (t *tally) isEmpty() bool { return t.Equal == 0 && t.moved == 0 && t.Verdict() == diff.Equal }

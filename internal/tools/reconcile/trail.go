@@ -34,6 +34,8 @@ type trail struct {
 // mostLetters bounds the records to skip. A task compares each of its records with all of them.
 const mostLetters = 1000
 
+var hashSeed = maphash.MakeSeed()
+
 func recordHash(topic string, key, value []byte) uint64 {
 	return maphash.Comparable(hashSeed,
 		[3]uint64{maphash.String(hashSeed, topic), maphash.Bytes(hashSeed, key), maphash.Bytes(hashSeed, value)})
@@ -122,7 +124,7 @@ func (f *facts) mayReachOtherKeys(d *doubt, t *target) bool {
 }
 
 // follow finds the keys of a job's targets that the letters reach.
-func (t *trail) follow(j *job, v *view, o local.Order) error {
+func (t *trail) follow(j *job, v *view) error {
 	if t.isLost {
 		return nil
 	}
@@ -132,14 +134,14 @@ func (t *trail) follow(j *job, v *view, o local.Order) error {
 	}
 	defer l.Discard()
 	advance := func(r *recompute.Run) error { return r.Advance(j.lastGoal(v)) }
-	with, err := j.passInto(l, want, v, o)
+	with, err := j.passInto(l, want, v)
 	if err == nil {
 		err = j.source.Replay(t.watch(j.facts, with), advance)
 	}
 	if err != nil || !t.hasAllOrigins() {
 		return err
 	}
-	without, err := j.passInto(l, got, v, o)
+	without, err := j.passInto(l, got, v)
 	if err != nil {
 		return err
 	}
@@ -163,12 +165,12 @@ func (t *trail) follow(j *job, v *view, o local.Order) error {
 }
 
 // passInto returns a recomputation whose rows are one side of a ledger.
-func (j *job) passInto(l *ledger, s side, v *view, o local.Order) (recompute.Pass, error) {
+func (j *job) passInto(l *ledger, s side, v *view) (recompute.Pass, error) {
 	keeps := j.keeps()
 	hooks, err := j.recomputed(func(t *target, partition int32, key, value []byte, at int64) error {
 		return l.take(t, s, partition, key, value, at, keeps)
 	})
-	return recompute.Pass{Span: v.Span, Order: o, Hooks: hooks}, err
+	return recompute.Pass{Span: v.Span, Order: j.source.Live(), Hooks: hooks}, err
 }
 
 // needsTrail reports whether rows differ, and a dead letter is an excuse for any key.
@@ -176,22 +178,14 @@ func (t *tally) needsTrail() bool {
 	return t.Unknown > 0 && slices.ContainsFunc(t.doubts, func(d doubt) bool { return d.isByTrail })
 }
 
-// followed is tallies, with the doubts about dead letters and about single tasks narrowed to the
-// keys that they reach.
+// followed is tallies, with the doubts about dead letters narrowed to the keys that they reach.
 func (c *comparison) followed() ([]*tally, error) {
-	all, err := c.tallies(nil)
-	needsTrail, needsKeys := slices.ContainsFunc(all, (*tally).needsTrail), slices.ContainsFunc(all, (*tally).needsKeys)
-	if err != nil || !needsTrail && !needsKeys {
+	all, err := c.tallies()
+	if err != nil || !slices.ContainsFunc(all, (*tally).needsTrail) {
 		return all, err
 	}
-	if needsTrail {
-		err = c.trail.follow(c.job, c.view, c.order)
-	}
-	if needsKeys && err == nil {
-		err = c.keysOf.find(c.job, c.view, c.order)
-	}
-	if err != nil {
+	if err := c.trail.follow(c.job, c.view); err != nil {
 		return nil, err
 	}
-	return c.tallies(nil)
+	return c.tallies()
 }

@@ -18,16 +18,21 @@ func (v *view) judge(t *tally, g *group) {
 		t.history.enter(g)
 		defer t.leaveVersion(g)
 	}
-	if g.places[later] > 0 {
-		t.moved++
-		return
-	}
 	if g.isCut {
 		t.leaveOut(tooManyEvents)
 		return
 	}
 	t.dropReplaced(g, func() diff.Row { return t.row(g.id()) })
 	equal, rest := t.match(v, g)
+	if len(rest) > 0 && g.places[later] > 0 {
+		var passed int64
+		passed, rest = t.matchLater(g, rest)
+		equal += passed
+		if len(rest) > 0 && !t.showsEachValue {
+			t.moved++
+			return
+		}
+	}
 	cells, twin := g.cells[got], -1
 	if g.isScattered {
 		twin = slices.IndexFunc(cells, func(c cell) bool { return c.partition() != cells[0].partition() })
@@ -64,7 +69,7 @@ func (v *view) judge(t *tally, g *group) {
 			excuse = stale.say()
 		case row.Want == nil && t.otherRuns != "":
 			excuse = t.otherRuns
-		case row.Want == nil && v.mayBeMerged(t.target, row):
+		case row.Want == nil && !t.showsEachValue && v.mayBeMerged(t.target, row):
 			t.moved++
 			continue
 		case row.Got == nil && v.incomplete[t.target] != "":
@@ -87,7 +92,7 @@ func (v *view) judge(t *tally, g *group) {
 		case row.Element != nil:
 			row.Note = "element " + string(row.Element)
 		}
-		t.suspect(row, excuse)
+		t.count(row, excuse)
 	}
 }
 
@@ -176,6 +181,13 @@ func (f *facts) addReports(out *Result, tallies []*tally) {
 			continue
 		}
 		f.addHints(t)
+		isRepairable := t.Missing+t.Different > 0 || t.Extra > 0 && !tallies[i].HasEvents
+		if isRepairable && tallies[i].HasEvents {
+			out.WrongEvents = append(out.WrongEvents, t.log)
+		}
+		lacksHistory := func(d doubt) bool { return d.kind == truncatedInput || d.kind == restored }
+		out.IsRepairable = out.IsRepairable || isRepairable
+		out.LacksHistory = out.LacksHistory || slices.ContainsFunc(t.doubts, lacksHistory)
 		out.Reports = append(out.Reports, t.report())
 	}
 }
@@ -191,8 +203,8 @@ func (f *facts) addHints(t *tally) {
 				"the application may have been right", n.Label()))
 		}
 	}
-	if !t.isInOrder && f.isRacy(t.upstream) && (t.hasTimes() || t.upstream.has(joinsTable)) {
-		t.Notes = append(t.Notes, "if a producer was slow, the application may have dropped records as late, "+
-			"or for want of a row; its totals do not always show that")
+	if !f.graph.IsOrdered && f.isRacy(t.upstream) && t.hasTimes() {
+		t.Notes = append(t.Notes, "if a producer was slow, the application may have dropped records as late; "+
+			"its totals do not always show that")
 	}
 }

@@ -53,22 +53,24 @@ func FindLeeway(ctx context.Context, c *admin.Client, at Cut, o Options, topics 
 		v.doubtIdleClocks(v.after)
 		v.doubtIdleClocks(theirs)
 		v.doubtCopies()
-		var open []*tally
 		for _, t := range j.targets {
 			l.tallies[t.log] = v.newTally(t, "")
-			if j.hasOpenOrder(t) || t.upstream.has(isOnCommit) {
-				open = append(open, l.tallies[t.log])
-			}
-			isRacy := j.hasOpenOrder(t) && !v.isDecided(t)
+			isRacy := j.hasOpenOrder(t) && (t.isAsked || !v.isDecided(t.upstream))
 			l.isLoose[t.log] = isRacy || t.upstream.has(isOnCommit) || j.Env.KeepsAborted ||
 				slices.ContainsFunc(v.thinned, func(n *graph.Node) bool { return t.upstream[n] })
 		}
-		return j.findUnstable(v, open)
+		return nil
 	})
 	if err != nil && ctx.Err() == nil { // the differences are worth showing all the same
 		l.unknown, err = unknownTiming.say(err), nil
 	}
 	return l, err
+}
+
+// hasOpenOrder reports whether the order of the partitions may change the rows of a target. The
+// last event of a key may come from any task.
+func (f *facts) hasOpenOrder(t *target) bool {
+	return t.isAsked || f.isRacy(t.upstream) || t.upstream.has(f.followsOthers)
 }
 
 // doubtTiming adds the doubts of the operators, and reads the input if they depend on it.
@@ -93,6 +95,7 @@ func (j *job) doubtTiming(v *view, rival recompute.Position) error {
 		j.c.Log.Warn("it is not known whether compaction has removed input, so single updates do not count", "error", err)
 	}
 	v.thinned = thinned
+	v.findOrdered(nil)
 	v.doubtOperators()
 	return context.Cause(j.ctx)
 }
@@ -106,7 +109,7 @@ func (j *job) witnessAll(v *view, rival recompute.Position) error {
 		return err
 	}
 	w := v.newWitness()
-	return j.replay(v, j.live(), w.watch(local.Hooks{}), w, func(r *recompute.Run) error {
+	return j.replay(w, local.Hooks{}, func(r *recompute.Run) error {
 		if err := r.Advance(j.lastGoal(v)); err != nil {
 			return err
 		}
@@ -138,7 +141,7 @@ func (f *facts) positionOfRival(cut Cut) recompute.Position {
 func (v *view) doubtIdleClocks(at recompute.Position) {
 	for _, p := range slices.SortedFunc(maps.Keys(at), byName) {
 		if c := at[p]; c.Meta.IdleTime() >= 0 {
-			v.doubtNudges(v.Sub[v.inputs[p.Topic].Node], p.Number, &c.Meta)
+			v.doubtNudges(v.Sub[v.inputs[p.Topic].Node], &c.Meta)
 		}
 	}
 }
@@ -152,9 +155,10 @@ func (f *facts) mayBeThinned(in *graph.Input) bool {
 // mindCompaction returns the nodes whose results differ if an input is thinned. The rows of its
 // table end equal in both versions.
 func (f *facts) mindCompaction(in *graph.Input) []*graph.Node {
-	return slices.DeleteFunc(f.Downstream(nil, in.Node), func(n *graph.Node) bool {
-		isStream := slices.Contains(n.Parents, in.Node) && !n.ReplacesRows
-		return !isStream && !n.ShowsChanges && !n.DropsDeletes && !n.KeepsEmptyGroups && n.Order != graph.ClockOrder
+	needs := f.Histories(in.Node)
+	return filter(f.Downstream(nil, in.Node), func(n *graph.Node) bool {
+		getsFewerEvents := slices.Contains(n.Parents, in.Node) && !n.ReplacesRows
+		return getsFewerEvents || needs[n] > graph.LastRecord
 	})
 }
 
@@ -187,17 +191,12 @@ func (v *view) doubtCopies() {
 }
 
 // Excuse returns why a row of a topic may differ between equal builds, or nothing. The row is as
-// Shape.Plain returns it, with the values. isForAll is set if then no difference in the topic
-// counts.
-func (l *Leeway) Excuse(topic string, row diff.Row) (why string, isForAll bool) {
+// Shape.Plain returns it, with the values.
+func (l *Leeway) Excuse(topic string, row diff.Row) string {
 	if l.unknown != "" {
-		return l.unknown, true
+		return l.unknown
 	}
-	t := l.tallies[topic]
-	if why := t.excuse(row); why != "" {
-		return why, false
-	}
-	return t.whyUnstable(row)
+	return l.tallies[topic].excuse(row)
 }
 
 // MaySkipUpdates reports whether one version may send updates of a table that the other does not,

@@ -2,7 +2,6 @@ package reconcile
 
 import (
 	"cmp"
-	"hash/maphash"
 	"maps"
 	"slices"
 
@@ -15,44 +14,33 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
+	"github.com/kolkstreams/kolk/processor"
 )
 
 // witness watches a recomputation for input that the application may have treated otherwise.
 type witness struct {
 	*view
-	timed   map[*graph.Input][]timedNode  // downstream of each repartition topic, in its sub-topology
-	tables  map[string]*tableInput        // by topic
-	read    map[local.Partition]int64     // number of records
-	oldest  map[string]int64              // by topic: the time of its earliest record
-	failed  map[string]int                // records, by topic
-	letters map[letter]int                // how many more the recomputation has than the application
+	tables  map[string]*tableInput    // by topic
+	read    map[local.Partition]int64 // number of records
+	oldest  map[string]int64          // by topic: the time of its earliest record
+	failed  map[string]int            // records, by topic
+	letters map[letter]letterCount
 	keys    map[*doubt]map[string][]int64 // see doubtKey
 	room    int64                         // how many more keys and times are kept
-	seed    maphash.Seed
-	// keepsLag has the repartition topics whose records have no more lag than the sources have shown.
-	keepsLag map[*graph.Input]bool
-	homes    *homes // may be nil
-	asOf     asOfJoins
+	homes   *homes                        // may be nil
+	asOf    asOfJoins
 
+	isBetween bool  // the recomputation has passed the first position
 	isOver    bool  // the recomputation has gone beyond the application
 	hasUnread bool  // and has found records there
 	unread    nodes // the sources and stores that have had records of the period there
 }
 
-type timedNode struct {
-	*graph.Node
-	store  *state.Decl
-	isLate func(at, streamTime int64) bool
-	late   *doubt
-}
-
 // tableInput is a topic whose rows are joined with streams.
 type tableInput struct {
 	joins  []*graph.Node
-	values map[uint64]uint64 // hashes
 	newest int64
 }
 
@@ -61,38 +49,17 @@ func byName(a, b local.Partition) int {
 }
 
 func (v *view) newWitness() *witness {
-	w := &witness{view: v, timed: map[*graph.Input][]timedNode{}, tables: v.tableInputs(),
-		read: map[local.Partition]int64{}, oldest: map[string]int64{},
-		failed: map[string]int{}, letters: map[letter]int{}, keys: map[*doubt]map[string][]int64{},
-		room: v.Memory / 1024, seed: maphash.MakeSeed(), keepsLag: map[*graph.Input]bool{}, unread: nodes{}}
+	w := &witness{view: v, tables: v.tableInputs(), read: map[local.Partition]int64{}, oldest: map[string]int64{},
+		failed: map[string]int{}, letters: map[letter]letterCount{}, keys: map[*doubt]map[string][]int64{},
+		room: v.Memory / 1024, unread: nodes{}}
 	w.asOf = v.newAsOfJoins(w.tables)
-	for _, in := range v.inputs {
-		w.keepsLag[in] = v.Start == nil && !v.upstream(in.Node).has(func(n *graph.Node) bool {
-			return n.IsProcessor || n.SetsTime
-		})
-		for _, n := range v.Sub[in.Node].Nodes {
-			if _, ok := recompute.GraceOf(v.Flow, n); ok && in.Repartition && v.upstream(n)[in.Node] {
-				w.timed[in] = append(w.timed[in], timedNode{Node: n, store: v.StoreOf(n), isLate: v.lateness(n)})
-			}
-		}
-	}
 	return w
-}
-
-// lateness returns the test for late records of a node's operator.
-func (f *facts) lateness(n *graph.Node) func(at, streamTime int64) bool {
-	for _, d := range f.Sub[n].Stores {
-		if d.IsLate != nil && slices.Contains(n.Together, d.Name) {
-			return d.IsLate
-		}
-	}
-	return func(at, streamTime int64) bool { return at < span.Sub(streamTime, n.Grace) }
 }
 
 func (f *facts) tableInputs() map[string]*tableInput {
 	all := make(map[string]*tableInput)
 	for _, topic := range recompute.UserInputs(f.graph) {
-		t := &tableInput{values: make(map[uint64]uint64)}
+		t := new(tableInput)
 		for _, n := range f.Nodes {
 			if in := f.inputs[topic]; in == nil && f.readsGlobal(n, topic) ||
 				in != nil && f.tableOf(n)[in.Node] && !f.upstream(n.Parents...)[in.Node] {
@@ -154,26 +121,8 @@ func (w *witness) fetched(p local.Partition, recs []engine.Record) {
 	}
 	w.doubtReplays(p, recs)
 	for i := 0; t != nil && i < len(recs); i++ {
-		r := &recs[i]
-		if t.newest = max(t.newest, r.Time); t.values == nil {
-			w.asOf.seeRow(p, r, true)
-			continue
-		}
-		key, value := maphash.Bytes(w.seed, r.Key), maphash.Bytes(w.seed, r.Value)
-		old, had := t.values[key]
-		// Even the same value may replace a row: a backdated one falls between two earlier values.
-		w.asOf.seeRow(p, r, had || w.Start != nil)
-		if t.values[key] = value; int64(len(t.values)) > w.Memory/256/int64(len(w.tables)) {
-			t.values = nil
-			for _, n := range w.outOfOrder(t.joins) {
-				w.raise(tooManyRows, n, p.Topic)
-			}
-		} else if had && old != value || w.inputs[p.Topic] != nil && (w.Start != nil || w.mayMeetEarlier(p, r.Offset)) {
-			for _, n := range w.outOfOrder(t.joins) {
-				d := w.raise(changedRows, n, p.Topic, n.Label())
-				w.doubtKey(d, p.Topic, r.Key, -1)
-			}
-		}
+		t.newest = max(t.newest, recs[i].Time)
+		w.asOf.seeRow(p, &recs[i])
 	}
 }
 
@@ -204,43 +153,29 @@ func (w *witness) doubtReplays(p local.Partition, recs []engine.Record) {
 	}
 }
 
-// sent sees the records of repartition topics. One that is behind its own partition by more than
-// the grace is late, unless another partition lags.
-func (w *witness) sent(to *graph.Input, r engine.Record, from local.Origin) {
-	if from.IsKept && w.keepsLag[to] {
-		from.Due = span.Add(r.Time, from.Lag) // the hold of the operator has kept the watermark back
-	}
-	if r.Time >= from.Due || w.isOver {
+// doubtLate sees a record that is late here. Where partitions meet, it may have been in time in the
+// application. Its doubt covers only its own results, or one such record would cost the verdict.
+func (w *witness) doubtLate(d drops.Drop) {
+	n := w.named(d.Node)
+	if n == nil || !w.isRacy(w.upstream(n)) {
 		return
 	}
-	for i := range w.timed[to] {
-		n := &w.timed[to][i]
-		if !n.isLate(r.Time, from.Due) {
-			continue
-		}
-		if n.late == nil {
-			n.late = w.raise(pastGrace, n.Node, n.Label())
-		}
-		key, at := r.Key, int64(-1)
-		if n.store.Layout.IsByID {
-			key = nil // its duplicates may have other keys
-		} else if n.store.Layout.Form == state.ByWindow && n.store.Ends != nil {
-			at = r.Time
-		}
-		w.doubtKey(n.late, to.Full(w.Env.App), key, at)
+	key, at := d.Key, int64(-1)
+	if store := w.StoreOf(n); store.Layout.IsByID {
+		key = nil // its duplicates may have other keys
+	} else if store.Layout.Form == state.ByWindow && store.Ends != nil {
+		at = d.Time
 	}
+	w.doubtKey(w.raise(pastGrace, n, n.Label()), d.Topic, key, at)
 }
 
-// noteRetimed sees the nodes whose functions change the time of a record.
-func (v *view) noteRetimed(n *graph.Node) { v.retimed[n] = true }
-
-// dropped sees records that fail here, and would have stopped the application.
+// dropped sees records that are late here, or that fail and would have stopped the application.
 func (w *witness) dropped(d drops.Drop, from local.Origin) {
 	if w.homes != nil {
 		w.homes.forget(d)
 	}
-	if d.Reason == ahead.Reason && !w.isOver {
-		w.noteMisdated(d)
+	if d.Reason == string(processor.Late) && !w.isOver {
+		w.doubtLate(d)
 	}
 	if d.Reason != "skipped" || w.isOver {
 		return
@@ -319,15 +254,12 @@ func (w *witness) doubtTasks() {
 		if slices.ContainsFunc(after[t.sub.TaskID(t.partition)], func(m meta.Meta) bool {
 			return max(t.newest, m.IdleTime(), 0) < m.StreamTime() // doubtNudges is for nudges
 		}) {
-			w.doubtClocks(t.sub.Nodes, t.partition, laterStreamTime)
+			w.doubtClocks(t.sub.Nodes, laterStreamTime)
 		}
 		for _, p := range t.agenda {
 			switch {
 			case p.Kind.IsOnWall():
 				w.raise(wallTimer, p.Node, p.Node.Label())
-			case p.Kind == clocks.PeriodicTimers && w.followsOthers(p.Node):
-				w.raise(partitionOrder, p.Node, p.Node.Label())
-				fallthrough
 			case p.Kind == clocks.PeriodicTimers || p.Kind == clocks.KeyedTimers:
 				w.hasTimers[p.Node] = true
 			}
@@ -338,10 +270,10 @@ func (w *witness) doubtTasks() {
 		for _, n := range t.sub.Nodes {
 			switch ttl := w.TTLOf(n); {
 			case ttl <= 0 || w.Start == nil && !w.hadRecords(n, latest-ttl):
-			case w.inOrder[n]: // nudges decide when expired rows are deleted
+			case w.isInOrder(w.upstream(n)): // nudges decide when expired rows are deleted
 				w.doubtExpiry(n)
 			case isRacy:
-				w.raise(expiryByOrder, n, n.Label())
+				w.doubtOrder(n)
 			case w.upstream(n).has(isOnCommit):
 				w.raise(expiryByCommit, n, n.Label())
 			}
@@ -383,11 +315,17 @@ func (w *witness) conclude() {
 	w.isOver = true
 }
 
+// side returns that of the rows which the recomputation writes now.
+func (w *witness) side() side {
+	if w.isBetween {
+		return later
+	}
+	return want
+}
+
 // watch adds the witness to hooks.
 func (w *witness) watch(h local.Hooks) local.Hooks {
 	inner, letters := h, w.letterTopics()
-	h.Sent = w.sent
-	h.Retimed = w.noteRetimed
 	h.Missed = w.asOf.seeMiss
 	if inner.Row != nil {
 		h.Row = func(partition int32, d *state.Decl, key, value []byte, at int64) error {
@@ -402,7 +340,7 @@ func (w *witness) watch(h local.Hooks) local.Hooks {
 	}
 	h.Output = func(topic string, r engine.Record) error {
 		if slices.Contains(letters, topic) {
-			w.countLetter(r.Key, r.Headers, 1)
+			w.countLetter(r.Key, r.Headers, w.side())
 		}
 		if inner.Output == nil {
 			return nil

@@ -58,7 +58,7 @@ func (p *Plan) chooseStarts(ctx context.Context, o Options) error {
 		case err != nil:
 			return err
 		case !slices.ContainsFunc(ranges, func(r changelog.Range) bool { return r.From < r.End }):
-		case p.c.Graph.IsTable(topic) && countsUpdates(g, in):
+		case p.c.Graph.IsTable(topic) && countsEachRecord(g, in):
 			p.leaveUndecided(topic, tableChoice)
 		case p.c.Graph.IsTable(topic):
 			p.Notes = append(p.Notes, "The table of "+topic+" begins with the rows that the application has written there. "+
@@ -94,16 +94,11 @@ func inputOf(g *graph.Graph, topic string) *graph.Input {
 	return nil
 }
 
-// countsUpdates reports whether the records of an input reach state as events, of which each one
-// counts. Updates become events in a table's stream, and in a user's topic.
-func countsUpdates(g *graph.Graph, in *graph.Input) bool {
+// countsEachRecord reports whether the records of an input reach state at which each one counts.
+func countsEachRecord(g *graph.Graph, in *graph.Input) bool {
 	flow := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads, g.Subs...)
-	events := slices.DeleteFunc(flow.Downstream(nil, in.Node), func(n *graph.Node) bool {
-		isStream := n.Sends == graph.EachUpdate && n.Keys == graph.SameKeys
-		return !isStream && (flow.Input[n] == nil || flow.Input[n].Repartition)
-	})
-	return slices.ContainsFunc(flow.Downstream(func(n *graph.Node) bool { return n.ReplacesRows }, events...),
-		func(n *graph.Node) bool { return !n.ReplacesRows && (n.WrittenStore != "" || n.IsProcessor) })
+	stateless := func(n *graph.Node) bool { return n.WrittenStore == "" && !n.IsProcessor }
+	return flow.HistoryNeeded(in.Node, slices.DeleteFunc(slices.Clone(flow.Nodes), stateless)...) == graph.EachRecord
 }
 
 // commitEnds replaces the locks of the inputs that go on at their ends. The offsets list no stores,

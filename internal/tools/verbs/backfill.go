@@ -15,6 +15,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/instance/buildinfo"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/tools/backfill"
 	"github.com/kolkstreams/kolk/internal/tools/output"
@@ -94,7 +95,7 @@ func (v *backfillVerb) backfill(ctx context.Context) error {
 	return v.withAdmin(ctx, func(t *Target, c *admin.Client) error {
 		o := v.o
 		o.Memory, o.Env, o.SharedOutputs, o.MinFreeDisk = t.Fit.Command(), replayEnv(t), t.SharedOutputs, t.MinFreeDisk
-		o.MaxIdle = t.MaxIdle
+		o.MaxIdle, o.Build = t.MaxIdle, buildinfo.Stamp()
 		defer v.limitMemory(o.Memory)()
 		err := c.LimitFetches(o.Memory)
 		if err != nil {
@@ -153,7 +154,6 @@ func (v *backfillVerb) showPlan(p *backfill.Plan) {
 	for _, t := range p.Topics {
 		v.Out.Say("Output %s gets %s.", t.Name, t.Gets)
 	}
-	v.warnOfCompaction(p)
 	for _, out := range p.Uncorrected {
 		v.Out.Say("Output %s is not corrected, because it is not downstream of these stores. If it is wrong too, %s.",
 			out.Name, v.hint(out.Step))
@@ -181,28 +181,6 @@ func (v *backfillVerb) showPlan(p *backfill.Plan) {
 	}
 }
 
-// warnOfCompaction names the stores and outputs that may need records which compaction removes.
-func (v *backfillVerb) warnOfCompaction(p *backfill.Plan) {
-	warn := func(kind, name string, inputs []string, remedy string) {
-		if len(inputs) > 0 {
-			v.Out.Say("Warning: %s %s may get wrong results if compaction has removed records of %s. "+
-				"If it depends on more than the last record of each key, %s.",
-				kind, name, strings.Join(inputs, ", "), remedy)
-		}
-	}
-	const startLater = "use --start with the newest savepoint from when it was still right"
-	for _, s := range p.Stores {
-		warn("store", s.Name, s.CompactedInputs, startLater)
-	}
-	for _, t := range p.Topics {
-		remedy := startLater
-		if t.GetsPastEvents {
-			remedy = "leave it out of --send-past"
-		}
-		warn("output", t.Name, t.CompactedInputs, remedy)
-	}
-}
-
 // showHistory prints the lines about missing history, except those that were printed before.
 func (v *backfillVerb) showHistory(p *backfill.Plan, known []string) {
 	for _, line := range describeHistory(p) {
@@ -221,6 +199,10 @@ func describeHistory(p *backfill.Plan) (lines []string) {
 	describe := func(k backfill.Keeping, name, results, before string) {
 		if k.IsAtRisk && !slices.Contains(atRisk, name) { // an output may have the name of its store
 			atRisk = append(atRisk, name)
+		}
+		if k.KeepsUnmatched {
+			lines = append(lines, fmt.Sprintf("Kept: keys of %s that the recomputation lacks, because %s. "+
+				"--allow-missing-history deletes them.", name, strings.Join(k.KeptBecause, ", and ")))
 		}
 		if k.KeptBefore == 0 {
 			return
@@ -241,10 +223,6 @@ func describeHistory(p *backfill.Plan) (lines []string) {
 	}
 	for _, s := range p.Stores {
 		describe(s.Keeping, s.Name, "windows of "+s.Name, " that begin before ")
-		if s.SplitsSessions && s.KeptBefore > 0 && s.KeptBefore != engine.Never {
-			lines = append(lines, "Warning: if a key of "+s.Name+" has not paused since then, MaxLength may split its "+
-				"sessions at other times than before. To avoid that, use --start with a savepoint from when they were right.")
-		}
 	}
 	for _, t := range p.Topics {
 		describe(t.Keeping, t.Name, "results in "+t.Name, " from before ")

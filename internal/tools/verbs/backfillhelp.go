@@ -46,10 +46,9 @@ Missing history:
   --start a savepoint that covers the gap. A dry run reads too little to find all of these, and says
   "Not checked yet". --execute checks them before it replaces anything.
 
-  Compaction leaves the right rows of a table, but not its past updates. So the command warns if past
-  events come from such a table through Changes, SkipUnchanged, a join of tables or an aggregate. It
-  also warns if ToTable gets records of a compacted topic after Changes, or after a step that may
-  drop records or change keys. A topic whose settings it cannot read counts as compacted.
+  If a compacted input has gaps in its offsets, a ToTable behind a filter keeps the rows that the
+  recomputation lacks. The command refuses if keys change before it, or if past updates matter, as
+  for Changes. It also refuses for sessions with MaxLength whose key has not paused since the cut.
 
   It refuses a join with a global table, which has only its present rows. No savepoint helps
   there, but you can accept today's rows with --allow-missing-history.

@@ -17,9 +17,8 @@ import (
 	"github.com/kolkstreams/kolk/topology"
 )
 
-// The second scan of "a" comes after its timer has fired. A recomputation that goes through a
-// backlog takes it before, since the partition of "a" holds the watermark back.
-func TestReconcileNamesWrongTimersBesideOnesThatRace(t *testing.T) {
+// The second scan of "a" comes after a nudge has fired its timer.
+func TestReconcileNamesWrongTimersBesideOnesThatANudgeHasFired(t *testing.T) {
 	for name, before := range map[string]declaration{
 		"behind a topic": func(b *topology.Builder) migrateStream { return judgedIn(b).Repartition("again") },
 		"behind a merge": func(b *topology.Builder) migrateStream {
@@ -29,7 +28,7 @@ func TestReconcileNamesWrongTimersBesideOnesThatRace(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			heldWorld(t, map[string]int32{"in": 9, "more": 9, "out": 1}, func(w heldShop) {
 				overlooking := func(key string) declaration {
-					return func(b *topology.Builder) migrateStream { return tracker{overlooked: key}.behind(before(b)) }
+					return func(b *topology.Builder) migrateStream { return tracker{overlooked: key}.behind(inOrder(before)(b)) }
 				}
 				r := w.run("shop", overlooking(""))
 				w.send(w.record("in", 1, "a", "x"), w.record("in", 2, "b", "x"), w.record("in", 100, "c", "x"))
@@ -39,8 +38,7 @@ func TestReconcileNamesWrongTimersBesideOnesThatRace(t *testing.T) {
 				w.OK(r.Stop())
 				migrateBinary(w.World, "shop", overlooking("")).ok("reconcile").says("topic out equal 2")
 				migrateBinary(w.World, "shop", overlooking("b")).exits(verbs.Negative, "reconcile", "-o", "json").
-					finds("store seen b extra", "store steps b extra", "topic out a unknown", "topic out b extra").
-					says("came after the time of a timer")
+					finds("store seen b extra", "store steps b extra", "topic out b extra")
 			})
 		})
 	}

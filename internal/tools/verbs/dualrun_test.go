@@ -128,9 +128,12 @@ func dualrunKeys(b binary, code int, args ...string) map[string][]string {
 }
 
 func TestDualRunShowsExactlyTheKeysThatDiffer(t *testing.T) {
-	dualrunWorld(t, 2, func(s *dualrunShop) {
-		capped := shoptest.Shop{Cap: 1000}
-		s.run("shop", shoptest.Shop{})
+	t.Parallel()
+	capped := shoptest.Shop{Cap: 1000, IsOrdered: true}
+	apptest.RunAt(t, shoptest.At(50_000), capped.Topics(2), func(w *apptest.World) {
+		s := &dualrunShop{w, binaryOf(w, "shop", capped.Builder), produce(w, capped.Plans())}
+		s.send(150)
+		s.run("shop", shoptest.Shop{IsOrdered: true})
 		s.ok("dualrun", "start", "v2", "--execute").says("shop run --application " + dualrunName)
 		s.OK(s.run(dualrunName, capped).Stop())
 		s.exits(verbs.CannotTell, "dualrun", "compare", "v2").says("nothing was compared: add --execute")

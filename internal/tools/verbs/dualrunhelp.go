@@ -47,8 +47,8 @@ records, and the times of equal records, do not count.
 
 The exit code is 0 if all outputs are equal, and 3 if timing does not explain a difference. It is 4
 if timing could explain it, if an output was left out, or if neither version has written a result.
-To judge that, the command recomputes all retained input after the pause, in several orders. This
-calls your functions again, and needs room in TMPDIR.
+To judge that, the command recomputes all retained input after the pause. This calls
+your functions again, and needs room in TMPDIR.
 
 The pause closes no window. In an ordered topology, it can change the order of a slow producer's
 records, so run the command when your producers keep up.

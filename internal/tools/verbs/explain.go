@@ -36,13 +36,13 @@ func explainCommand(e *Env) *cobra.Command {
 			case err != nil:
 				return err
 			case diff.Overall(x.Sent) == diff.Different:
-				return exit(Negative, "the application has sent another result; to see whether the order of records is "+
-					"the cause, run: %s", e.Command("reconcile"))
+				return exit(Negative, "the application has sent another result; to check all keys, run: %s",
+					e.Command("reconcile"))
 			case len(x.Doubts) > 0:
 				return exit(CannotTell, "the input does not explain the application's value")
 			case len(x.Differences) > 0:
-				return exit(Negative, "the application has another value; to see whether the order of records is the "+
-					"cause, run: %s", e.Command("reconcile", "--store", x.Store))
+				return exit(Negative, "the application has another value; to check all keys, run: %s",
+					e.Command("reconcile", "--store", x.Store))
 			case x.Unsent > 0:
 				return exit(CannotTell, "expired windows were not compared; give a later --since, or compare the outputs: %s",
 					e.Command("reconcile"))

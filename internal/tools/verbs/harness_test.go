@@ -134,6 +134,14 @@ func produce(w *apptest.World, lists ...[]*kgo.Record) []*kgo.Record {
 	return all
 }
 
+// inOrder makes a declaration one of NewStrict(0).
+func inOrder(declare declaration) declaration {
+	return func(b *topology.Builder) migrateStream {
+		apptest.Strict(b)
+		return declare(b)
+	}
+}
+
 // totalsBecome waits until the output of totals equals the batch over an input.
 func totalsBecome(w *apptest.World, s shoptest.Shop, input []*kgo.Record) {
 	w.T.Helper()

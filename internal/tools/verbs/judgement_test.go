@@ -116,7 +116,7 @@ func TestReconcileComparesTheSlotsOfAKeyAsASet(t *testing.T) {
 	heldWorld(t, map[string]int32{"in": 2, "out": 1}, func(w heldShop) {
 		top := func(score func(string) int) declaration {
 			return func(b *topology.Builder) migrateStream {
-				all := judgedIn(b).GroupBy(func(_, _ string) string { return "all" })
+				all := judgedIn(b).GroupBy(func(_, _ string) string { return "all" }, topology.AnyOrder())
 				topology.WindowTop(all.Windowed(window.Tumbling(time.Hour).Grace(time.Hour)), "hourly", 2, score)
 				b.Default(serde.JSON[[]string]())
 				return topology.Top(all, "top", migrateBound, 2, score).Lists().
@@ -198,7 +198,7 @@ func TestReconcileNamesWrongTimersMapsAndLists(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			heldWorld(t, map[string]int32{"in": 1, "rows": 1, "out": 1}, func(w heldShop) {
 				overlooking := func(key string) declaration {
-					return func(b *topology.Builder) migrateStream { return tracker{overlooked: key}.behind(before(b)) }
+					return func(b *topology.Builder) migrateStream { return tracker{overlooked: key}.behind(inOrder(before)(b)) }
 				}
 				w.processes(overlooking(""), w.record("rows", 0, "a", "row"), w.record("in", 1, "a", "x"),
 					w.record("in", 2, "b", "x"), w.record("in", 100, "c", "x"), w.record("in", 110, "a", "y")).

@@ -142,7 +142,7 @@ func TestCompareDoubtsLastValuesThatDependOnOrder(t *testing.T) {
 		w.Wait(2 * time.Second)
 		w.send(w.record("more", 1, "k", "y"))
 		w.run(dualrunName, merged)
-		next.exits(verbs.CannotTell, judgedCompare...).says("two recomputations disagree", "these are the last values")
+		next.exits(verbs.CannotTell, judgedCompare...).says("is not promised", "these are the last values")
 	})
 }
 
@@ -198,6 +198,6 @@ func TestLastEventOfAKeyFromTwoTasksIsNoDifference(t *testing.T) {
 			return judgedIn(b).SelectKey(func(_, _ string) string { return "all" })
 		}, "1", "2")
 		shop.ok("reconcile").says("topic out equal 2")
-		shop.exits(verbs.CannotTell, "reconcile", "--table=out").says("two recomputations disagree")
+		shop.exits(verbs.CannotTell, "reconcile", "--table=out").says("is not promised")
 	})
 }

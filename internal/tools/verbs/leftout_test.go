@@ -219,7 +219,7 @@ func TestReconcileSeesAnOrderInTheLaterDigitsOfANumber(t *testing.T) {
 	heldWorld(t, map[string]int32{"in": 2, "out": 1}, func(w heldShop) {
 		w.against(func(b *topology.Builder) migrateStream {
 			return judgedTogether(b, func(_, v string) string { return v })
-		}, "52.520008", "52.520011").exits(verbs.CannotTell, "reconcile").says("two recomputations disagree")
+		}, "52.520008", "52.520011").exits(verbs.CannotTell, "reconcile").says("is not promised")
 	})
 }
 

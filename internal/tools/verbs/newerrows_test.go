@@ -26,37 +26,19 @@ func (w heldShop) joinsNewerRows(mark string) declaration {
 	}
 }
 
-func TestReconcileDecidesBehindRowsThatAreNewerThanTheEvents(t *testing.T) {
+func TestReconcileIsEqualBehindRowsThatAreNewerThanTheEvents(t *testing.T) {
 	heldWorld(t, map[string]int32{"in": 2, "table": 2, "out": 1}, func(w heldShop) {
 		a, b := judgedApart()
 		w.processes(w.joinsNewerRows(""), w.record("table", 100, a, "A"), w.record("in", 200, a, "1"),
 			w.record("in", 300, b, "1"), // comes before its row, and finds none
 			w.record("table", 400, b, "B"), w.record("in", 500, a, "2"), w.record("in", 600, b, "3"),
 		).ok("reconcile").says("topic out equal 3")
-		migrateBinary(w.World, "shop", w.joinsNewerRows("!")).exits(verbs.Negative, "reconcile", "-o", "json").
-			finds("topic out " + a + " different")
+		migrateBinary(w.World, "shop", w.joinsNewerRows("!")).exits(verbs.CannotTell, "reconcile", "-o", "json").
+			finds("topic out " + a + " unknown")
 	})
 }
 
-func TestChangedRowOfARepartitionedTableConcernsOnlyItsKey(t *testing.T) {
-	heldWorld(t, map[string]int32{"in": 2, "table": 2, "out": 1}, func(w heldShop) {
-		w.processes(w.joinsNewerRows(""), w.record("table", 100, "a", "A"), w.record("table", 101, "b", "B"),
-			w.record("table", 102, "b", "C"), w.record("in", 200, "a", "2"), w.record("in", 300, "b", "2"))
-		migrateBinary(w.World, "shop", w.joinsNewerRows("!")).exits(verbs.Negative, "reconcile", "-o", "json").
-			finds("topic out a different", "topic out b unknown").says("rows of table have changed")
-	})
-}
-
-func TestCompareDecidesBehindRowsThatAreNewerThanTheEvents(t *testing.T) {
-	heldWorld(t, map[string]int32{"in": 2, "table": 2, "out": 1}, func(w heldShop) {
-		next := w.both(w.joinsNewerRows(""), w.joinsNewerRows("!"))
-		w.send(w.record("table", 100, "a", "A"))
-		w.send(w.record("in", 200, "a", "1"), w.record("in", 300, "a", "2"))
-		next.exits(verbs.Negative, "dualrun", "compare", "v2", "--execute", "-o", "json").finds("out a different")
-	})
-}
-
-func TestReconcileDecidesBehindTwoTablesWithNewerRows(t *testing.T) {
+func TestReconcileIsEqualBehindTwoTablesWithNewerRows(t *testing.T) {
 	heldWorld(t, map[string]int32{"in": 2, "table": 2, "more": 2, "out": 1}, func(w heldShop) {
 		twice := func(mark string) declaration {
 			return func(b *topology.Builder) migrateStream {
@@ -67,8 +49,8 @@ func TestReconcileDecidesBehindTwoTablesWithNewerRows(t *testing.T) {
 		}
 		w.processes(twice(""), w.record("table", 100, "a", "A"), w.record("more", 110, "b", "B"),
 			w.record("in", 200, "a", "1"), w.record("in", 300, "a", "2")).ok("reconcile").says("topic out equal 2")
-		migrateBinary(w.World, "shop", twice("!")).exits(verbs.Negative, "reconcile", "-o", "json").
-			finds("topic out b different")
+		migrateBinary(w.World, "shop", twice("!")).exits(verbs.CannotTell, "reconcile", "-o", "json").
+			finds("topic out b unknown")
 	})
 }
 

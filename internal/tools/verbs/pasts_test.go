@@ -183,31 +183,7 @@ func TestRecordInALoopMayBeLate(t *testing.T) {
 		}
 		w.processes(version(strings.ToLower), w.record("in", 1, "k", "x"), w.record("in", 20, "k", "y")).ok("reconcile")
 		migrateBinary(w.World, "shop", version(strings.ToUpper)).exits(verbs.CannotTell, "reconcile").
-			says("topic back equal 2", "depends on the speed of the tasks upstream")
-	})
-}
-
-// InOrder has held the watermark back for the time that the record had there.
-func TestRecordThatIsSetBackBehindAHoldMayBeLate(t *testing.T) {
-	heldWorld(t, map[string]int32{"in": 2, "out": 1}, func(w heldShop) {
-		type record = processor.FixedKeyRecord[string, string]
-		version := func(change func(string) string) declaration {
-			return func(b *topology.Builder) migrateStream {
-				return seconds(judgedIn(b).InOrder("order", time.Second).MapRecordValues(func(r record) record {
-					if r.Value == "old" {
-						r.Time = r.Time.Add(-10 * time.Second)
-					}
-					return r
-				}).MapValues(change).Repartition("again"))
-			}
-		}
-		w.processes(version(strings.ToLower), w.record("in", 20, "b", "old"), w.record("in", 21, "a", "x"),
-			w.record("in", 40, "a", "y"), w.record("in", 60, "a", "z"))
-		// The totals show that the record was not late after all, so it excuses nothing.
-		migrateBinary(w.World, "shop", version(strings.ToUpper)).exits(verbs.Negative, "reconcile")
-		w.processes(version(strings.ToLower), w.record("in", 61, "a", "old"), w.record("in", 80, "a", "z"))
-		migrateBinary(w.World, "shop", version(strings.ToUpper)).exits(verbs.CannotTell, "reconcile").
-			says("records came later than the grace")
+			says("topic back equal 2", "is not promised")
 	})
 }
 
@@ -225,7 +201,7 @@ func reconcileShiftedAfterRepartition(t *testing.T, shift time.Duration, want in
 		type record = processor.FixedKeyRecord[string, string]
 		version := func(change func(string) string) declaration {
 			return func(b *topology.Builder) migrateStream {
-				return seconds(judgedIn(b).Repartition("again").MapRecordValues(func(r record) record {
+				return seconds(inOrder(judgedIn)(b).Repartition("again").MapRecordValues(func(r record) record {
 					r.Time = r.Time.Add(shift)
 					return r.WithValue(change(r.Value))
 				}))

@@ -8,8 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -70,42 +68,15 @@ func TestCountFromBeforeTheStartMayBeSentAgain(t *testing.T) {
 	})
 }
 
-func TestOnlyRecordsOnTheirWayToARankingPutItsRanksInDoubt(t *testing.T) {
-	for busy, code := range map[string]int{"in": verbs.CannotTell, "more": verbs.Negative} {
-		t.Run(busy, func(t *testing.T) {
-			heldWorld(t, map[string]int32{"in": 2, "more": 1, "out": 1}, func(w heldShop) {
-				marked := func(mark string) declaration {
-					return func(b *topology.Builder) migrateStream {
-						rows := b.Table("rows", migrateTopic("in"), migrateBound).
-							GroupBy(func(k, v string) (string, string) { return k, v + mark })
-						topology.TableTop(rows, "top", migrateBound, 2, judgedScore).Slots().Store()
-						return b.Stream(migrateTopic("more"))
-					}
-				}
-				w.run("shop", marked(""))
-				w.send(w.record("in", 1, "quiet", "1"))
-				w.Wait(3 * time.Second)
-				wrong := migrateBinary(w.World, "shop", marked("0"))
-				defer reconcileLoad(w.World, &wrong, func(i int) []*kgo.Record {
-					return []*kgo.Record{w.record(busy, 2+i, "busy", fmt.Sprint(i))}
-				})()
-				if o := wrong.exits(code, "reconcile", "--store=top").says("quiet"); busy == "in" {
-					o.says("may have written other ranks")
-				}
-			})
-		})
-	}
-}
-
 // The application has had the record of "more" last, although its time is earlier.
-func TestOtherOrdersMoveTheInputsOfAComputedTable(t *testing.T) {
+func TestOrderOfTheInputsOfAComputedTableIsNoDifference(t *testing.T) {
 	heldWorld(t, map[string]int32{"in": 1, "more": 1, "out": 1}, func(w heldShop) {
 		w.processes(func(b *topology.Builder) migrateStream {
 			in := judgedIn(b)
 			return in.JoinTable(in.Merge(b.Stream(migrateTopic("more"))).GroupByKey().Reduce("rows", migrateBound, migrateJoin),
 				migrateJoin)
 		}, w.record("in", 2, "k", "x"), w.record("more", 1, "k", "y")).
-			exits(verbs.CannotTell, "reconcile", "--store=rows").says("two recomputations disagree")
+			exits(verbs.CannotTell, "reconcile", "--store=rows").says("is not promised")
 	})
 }
 
@@ -126,7 +97,7 @@ func TestUpdatesThroughSinglePartitionsHaveOneOrder(t *testing.T) {
 }
 
 // The second record is 10 s behind the first.
-func TestRecordWithinTheGraceIsNotLate(t *testing.T) {
+func TestLateRecordCostsNoVerdict(t *testing.T) {
 	for name, buffer := range map[string]func(migrateStream, time.Duration) migrateStream{
 		"InOrder": func(s migrateStream, grace time.Duration) migrateStream { return s.InOrder("order", grace) },
 		"CountDistinct": func(s migrateStream, grace time.Duration) migrateStream {
@@ -138,17 +109,17 @@ func TestRecordWithinTheGraceIsNotLate(t *testing.T) {
 			return s.Join("pairs", s, window.Within(time.Second).Grace(grace), migrateJoin)
 		},
 	} {
-		for grace, code := range map[time.Duration]int{10 * time.Second: verbs.Negative, 9 * time.Second: verbs.CannotTell} {
+		for _, grace := range []time.Duration{10 * time.Second, 9 * time.Second} {
 			t.Run(fmt.Sprint(name, " ", grace), func(t *testing.T) {
 				heldWorld(t, map[string]int32{"in": 2, "out": 1}, func(w heldShop) {
 					version := func(change func(string) string) declaration {
 						return func(b *topology.Builder) migrateStream {
-							return buffer(judgedIn(b).Repartition("again"), grace).MapValues(change)
+							return buffer(inOrder(judgedIn)(b).Repartition("again"), grace).MapValues(change)
 						}
 					}
 					w.processes(version(strings.ToLower), w.record("in", 20, "a", "x"), w.record("in", 10, "a", "y"),
 						w.record("in", 100, "a", "z"))
-					migrateBinary(w.World, "shop", version(strings.ToUpper)).exits(code, "reconcile")
+					migrateBinary(w.World, "shop", version(strings.ToUpper)).exits(verbs.Negative, "reconcile")
 				})
 			})
 		}
@@ -160,8 +131,8 @@ func TestReconcileDecidesBehindAClockThatIsBehindItsTask(t *testing.T) {
 	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
 		minutes := func(change func(string) string) declaration {
 			return func(b *topology.Builder) migrateStream {
-				return judgedIn(b).Repartition("again").InOrder("order", 30*time.Second).MapValues(change).GroupByKey().
-					Windowed(window.Tumbling(time.Minute)).Reduce("minutes", migrateJoin).Final().
+				return inOrder(judgedIn)(b).Repartition("again").InOrder("order", 30*time.Second).MapValues(change).GroupByKey().
+					Windowed(window.Tumbling(time.Minute).Grace(0)).Reduce("minutes", migrateJoin).Final().
 					ByKey(func(_ window.Key[string], v string) string { return v })
 			}
 		}

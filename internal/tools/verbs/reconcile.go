@@ -14,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/tools/diff"
 	"github.com/kolkstreams/kolk/internal/tools/reconcile"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 	"github.com/kolkstreams/kolk/internal/tools/sheet"
@@ -183,6 +184,9 @@ func (v *reconcileVerb) reconcile(ctx context.Context, e *Env) error {
 	for _, note := range result.Notes {
 		e.Out.Note("%s", e.hint(note))
 	}
+	if v.file.Name == "" && diff.Overall(result.Reports) == diff.Different {
+		e.Out.Note("%s", v.advice(e, result))
+	}
 	if err == nil {
 		var rows int64
 		for _, r := range result.Reports {
@@ -191,4 +195,24 @@ func (v *reconcileVerb) reconcile(ctx context.Context, e *Env) error {
 		e.Out.Say("equal: %d rows, from %d %s", rows, result.Records, source)
 	}
 	return err
+}
+
+// advice names the backfill that corrects what a recomputation has found.
+func (v *reconcileVerb) advice(e *Env, found reconcile.Result) string {
+	if !found.IsRepairable {
+		return "Only surplus events differ, and no repair takes those back."
+	}
+	args, start := []string{"backfill", "--all"}, ""
+	if found.LacksHistory {
+		args, start = append(args, "--start", "SAVEPOINT"), " and a savepoint from before the bug"
+	} else if v.start != "" {
+		args = append(args, "--start", v.start)
+	}
+	for _, topic := range found.WrongEvents {
+		args = append(args, "--send-past", topic)
+	}
+	for _, topic := range v.Tables {
+		args = append(args, "--table", topic)
+	}
+	return "If this build is right, deploy it, and repair the results with `" + e.Command(args...) + "`" + start + "."
 }

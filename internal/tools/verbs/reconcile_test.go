@@ -95,6 +95,7 @@ func (o outcome) finds(want ...string) outcome {
 
 func TestReconcileNamesExactlyThePlantedFaults(t *testing.T) {
 	withAudited(t, func(a *audited) {
+		a.IsOrdered = true
 		a.process()
 		allow := admintest.ForbidWrites(t, a.w.Fake)
 		a.ok("reconcile").says("store totals equal 40", "topic hourly equal 120", "from 440 input records",
@@ -164,19 +165,21 @@ func reconcileLoad(w *apptest.World, b *binary, list func(i int) []*kgo.Record) 
 	return func() { quit <- true }
 }
 
-func TestReconcileLeavesOutWhatMoves(t *testing.T) {
+func TestReconcileFindsAPlantedFaultBesideRowsThatMove(t *testing.T) {
 	withAudited(t, func(a *audited) {
-		a.process([]*kgo.Record{a.Plan("quiet", "gold")}, a.event("quiet", 10, 400))
+		a.IsOrdered = true
+		produce(a.w, []*kgo.Record{a.Plan("quiet", "gold")})
+		a.process(a.event("quiet", 10, 400))
 		_, stop := a.start()
 		defer stop()
 		defer reconcileLoad(a.w, &a.binary, func(i int) []*kgo.Record { return a.Events(400+i, 401+i) })()
-		a.exits(4, "reconcile").says("changed them meanwhile")
+		a.ok("reconcile")
 		a.plant("quiet", 0, a.total("quiet", 1))
 		a.exits(3, "reconcile", "-o", "json").finds("store totals quiet different")
 	})
 }
 
-func TestReconcileLeavesOutGroupsThatLastForOneCommit(t *testing.T) {
+func TestReconcileAcceptsGroupsThatLastForOneCommit(t *testing.T) {
 	t.Parallel()
 	apptest.Run(t, map[string]int32{"in": 1}, func(w *apptest.World) {
 		app := binaryOf(w, "app", func() *topology.Builder {
@@ -193,11 +196,11 @@ func TestReconcileLeavesOutGroupsThatLastForOneCommit(t *testing.T) {
 			return []*kgo.Record{{Topic: "in", Key: []byte("k"), Value: fmt.Append(nil, i)}}
 		})()
 		w.Wait(time.Second)
-		app.exits(4, "reconcile", "--store", "groups").says("changed them meanwhile")
+		app.ok("reconcile", "--store", "groups")
 	})
 }
 
-func TestReconcileLeavesOutGroupsOfAJoinThatLastForOneCommit(t *testing.T) {
+func TestReconcileAcceptsGroupsOfAJoinThatLastForOneCommit(t *testing.T) {
 	t.Parallel()
 	apptest.Run(t, map[string]int32{"left": 1, "right": 1}, func(w *apptest.World) {
 		app := binaryOf(w, "app", func() *topology.Builder {
@@ -217,19 +220,16 @@ func TestReconcileLeavesOutGroupsOfAJoinThatLastForOneCommit(t *testing.T) {
 			return []*kgo.Record{{Topic: "left", Key: key, Value: value}, {Topic: "right", Key: key, Value: value}}
 		})()
 		w.Wait(time.Second)
-		app.exits(4, "reconcile", "--store", "groups").says("changed them meanwhile")
+		app.ok("reconcile", "--store", "groups")
 	})
 }
 
-func TestReconcileDoubtsOnlyTheKeysThatDependOnTiming(t *testing.T) {
+func TestReconcileCannotTellWhereArrivalOrderMatters(t *testing.T) {
 	withAudited(t, func(a *audited) {
 		produce(a.w, a.event("c2", 10, 1)) // counts in a backlog
 		a.process(a.event("c2", 20, 2), []*kgo.Record{a.Plan("c1", "gold")})
 		a.exits(4, "reconcile", "--topic", "hourly", "-o", "json").
-			finds("topic hourly c1 unknown", "topic hourly c2 unknown").says("rows of plans have changed", "the grace")
-		a.plant("c2", 0, a.total("c2", 1))
-		a.exits(3, "reconcile", "--store", "totals", "-o", "json").
-			finds("store totals c1 unknown", "store totals c2 different")
+			finds("topic hourly c1 unknown", "topic hourly c2 unknown").says("New in place of NewUnordered")
 	})
 }
 
@@ -246,6 +246,7 @@ func TestReconcileClosesWindowsAsTheApplicationDid(t *testing.T) {
 
 func TestReconcileNeedsASavepointBeyondRetention(t *testing.T) {
 	withAudited(t, func(a *audited) {
+		a.IsOrdered = true
 		first, second := filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")
 		a.process()
 		a.ok("savepoint", "create", first, "--execute")

@@ -42,6 +42,7 @@ func TestReconcileGoesByTheClockOfEachPartition(t *testing.T) {
 
 func TestReconcileReadsSkipsAsErrorsPrintThem(t *testing.T) {
 	withAudited(t, func(a *audited) {
+		a.IsOrdered = true
 		produce(a.w, []*kgo.Record{{Topic: "events", Key: []byte("x"), Value: []byte("{")}})
 		err := a.w.Start(a.Builder(), a.w.Config("shop")).Failed()
 		name := regexp.MustCompile(`events/\d@\d+:[0-9a-f]{4}`).FindString(err.Error())

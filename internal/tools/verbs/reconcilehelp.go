@@ -29,9 +29,10 @@ What is compared:
   and duplicates go unnoticed. Outputs that this build no longer writes are not compared. Results
   from before a reset count only if a savepoint was restored since.
 
-  Before it says "different", the command tries other orders of the partitions, and other moments
-  for timers and commits. So a run that finds differences takes longer. These orders are a sample,
-  and do not prove that a function ignores the order. ToEach costs a second recomputation.
+  A row that the application changes meanwhile is equal if the recomputation passes through its
+  value. Where results depend on an order that is not promised, a difference is "cannot tell". That
+  is so with NewUnordered, after the operators that "plan" names in its "Order:" lines, and after a
+  record that came later than the declared delay. ToEach costs a second recomputation.
 
 After a backfill:
   If a topic has a wrong result and its correction, only the correction is compared. That does not

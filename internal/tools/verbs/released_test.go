@@ -20,7 +20,7 @@ func releasedTogether(b *topology.Builder, before declaration) migrateStream {
 }
 
 // releaseByNudge lets a nudge release the value 1 in one task. Later, a record releases the value 2
-// in the other. A replay nudges last, whichever partition it reads first.
+// in the other. A replay nudges last.
 func (w heldShop) releaseByNudge(declare declaration) binary {
 	a, b := judgedApart()
 	r := w.run("shop", declare)
@@ -44,7 +44,7 @@ func TestReconcileAllowsForTheOrderInWhichTasksReleaseRecords(t *testing.T) {
 				shop := w.releaseByNudge(func(b *topology.Builder) migrateStream {
 					return migrateConcat(releasedTogether(b, before))
 				})
-				shop.exits(verbs.CannotTell, "reconcile").says("two recomputations disagree")
+				shop.exits(verbs.CannotTell, "reconcile").says("is not promised")
 			})
 		})
 	}
@@ -57,7 +57,7 @@ func TestReleasedRecordsDoNotExcuseAWrongSum(t *testing.T) {
 				adding := func(more int) declaration {
 					add := func(x, y string) string { return fmt.Sprint(judgedScore(x) + judgedScore(y) + more) }
 					return func(b *topology.Builder) migrateStream {
-						return releasedTogether(b, before).GroupByKey().Reduce("sums", migrateBound, add).Stream()
+						return releasedTogether(b, before).GroupByKey(topology.AnyOrder()).Reduce("sums", migrateBound, add).Stream()
 					}
 				}
 				w.releaseByNudge(adding(0)).ok("reconcile", "--store=sums").says("store sums equal 1")
@@ -68,7 +68,6 @@ func TestReleasedRecordsDoNotExcuseAWrongSum(t *testing.T) {
 	}
 }
 
-// If the task that goes first closed windows, the records of the other would be late in one order.
 func TestReleasedRecordsDoNotExcuseWrongWindows(t *testing.T) {
 	for where, before := range releasingTasks {
 		t.Run(where, func(t *testing.T) {

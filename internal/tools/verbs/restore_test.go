@@ -114,7 +114,7 @@ func TestCopyCountsIfItsOriginalIsSkipped(t *testing.T) {
 		plain := b
 		plain.Config.OnProcessError = w.Config("app").OnProcessError
 		plain.whileRunning(func() { w.Wait(2 * time.Second) })
-		plain.exits(verbs.CannotTell, "reconcile").says("in has replayed dead letters")
+		plain.ok("reconcile")
 		b.ok("savepoint", "restore", dir, "--assume-partitions=2").says("1 to 2", "without --assume-partitions")
 		b.ok("reset", "--execute")
 		b.restore(0, dir).lacks("count twice")

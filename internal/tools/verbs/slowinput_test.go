@@ -31,10 +31,10 @@ func TestRowThatCameAfterItsTimestampIsNoDifference(t *testing.T) {
 	rows := migrateTopic("rows")
 	for name, join := range map[string]declaration{
 		"inner": func(b *topology.Builder) migrateStream {
-			return judgedIn(b).JoinTable(b.Table("table", rows, migrateBound), migrateJoin)
+			return inOrder(judgedIn)(b).JoinTable(b.Table("table", rows, migrateBound), migrateJoin)
 		},
 		"left": func(b *topology.Builder) migrateStream {
-			return judgedIn(b).LeftJoinTable(b.Table("table", rows, migrateBound), orNothing)
+			return inOrder(judgedIn)(b).LeftJoinTable(b.Table("table", rows, migrateBound), orNothing)
 		},
 		"global": func(b *topology.Builder) migrateStream {
 			return judgedIn(b).JoinGlobal(b.GlobalTable("table", rows, migrateBound), sameKey, migrateJoin)
@@ -102,7 +102,7 @@ func TestRowThatExpiredBeforeASlowEventIsNoDifference(t *testing.T) {
 				JoinTable(rows, migrateJoin)
 		}, w.record("rows", 135, "a", "A"), w.record("rows", 160, "b", "B"), w.record("in", 15, "a", "x")).
 			exits(verbs.CannotTell, "reconcile", "--store=table", "-o", "json").finds("store table a unknown").
-			says("expire depends on the order")
+			says("is not promised")
 	})
 }
 
@@ -151,7 +151,7 @@ func TestCompareDoubtsARowThatTheOldVersionHasGotTooLate(t *testing.T) {
 func TestRecordOnItsWayMayFindARowThatIsReadLater(t *testing.T) {
 	heldWorld(t, map[string]int32{"in": 1, "rows": 1, "out": 1}, func(w heldShop) {
 		join := func(b *topology.Builder) migrateStream {
-			return judgedIn(b).Repartition("again").JoinTable(b.Table("table", migrateTopic("rows"), migrateBound), migrateJoin)
+			return inOrder(judgedIn)(b).Repartition("again").JoinTable(b.Table("table", migrateTopic("rows"), migrateBound), migrateJoin)
 		}
 		slow := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "rows", Err: kerr.LeaderNotAvailable, Count: -1})
 		w.send(w.record("rows", 1, "k", "K"), w.record("in", 2, "k", "x"))

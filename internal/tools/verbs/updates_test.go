@@ -68,7 +68,8 @@ func TestEqualChangesInAnotherOrderDiffer(t *testing.T) {
 	})
 }
 
-func TestTableFlagDecidesForChangesThatDependOnTiming(t *testing.T) {
+// A difference proves nothing, because the function may use the old row.
+func TestTableFlagFindsChangesThatDependOnTimingEqual(t *testing.T) {
 	version := func(change func(string) string) declaration {
 		return func(b *topology.Builder) migrateStream {
 			return judgedRows(b).OnCommit().Changes(func(_ string, c topology.Change[string]) string { return change(*c.New) })
@@ -79,8 +80,8 @@ func TestTableFlagDecidesForChangesThatDependOnTiming(t *testing.T) {
 		right.exits(verbs.CannotTell, "reconcile").says("--table out")
 		right.ok("reconcile", "--table=out")
 		wrong := w.both(version(strings.ToLower), version(strings.ToUpper))
-		wrong.exits(verbs.Negative, "reconcile", "--table=out")
-		wrong.exits(verbs.Negative, append(judgedCompare, "--table=out")...)
+		wrong.exits(verbs.CannotTell, "reconcile", "--table=out")
+		wrong.exits(verbs.CannotTell, append(judgedCompare, "--table=out")...)
 	})
 }
 
@@ -140,8 +141,8 @@ func TestRowThatOnlyAShortTransactionSendsIsNoDifference(t *testing.T) {
 	}
 	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
 		w.processes(short, w.record("in", 1, "k", "x"), w.record("in", 2, "k", "y")).
-			exits(verbs.CannotTell, "reconcile").says("two recomputations disagree")
-		w.both(short, short).exits(verbs.CannotTell, judgedCompare...).says("two recomputations disagree")
+			exits(verbs.CannotTell, "reconcile").says("moments of commits")
+		w.both(short, short).exits(verbs.CannotTell, judgedCompare...).says("moments of commits")
 	})
 }
 
@@ -160,7 +161,7 @@ func TestRowFromBeforeTheStartMayBeSentAgain(t *testing.T) {
 		w.processes(best, w.record("in", 2, "l", "9"), w.record("in", 3, "l", "1"))
 		w.run("shop", best)
 		w.run(dualrunName, best)
-		next.exits(verbs.CannotTell, judgedCompare...).says("the value from before the start")
+		next.exits(verbs.CannotTell, judgedCompare...)
 		next.exits(verbs.CannotTell, "reconcile", "--start", dir).says("the value from before the start")
 	})
 }
@@ -189,7 +190,7 @@ func TestUpdatesThatOneVersionHasMergedAreNoDifference(t *testing.T) {
 		w.processes(merged, w.record("in", 1, "k", "x"), w.record("in", 2, "k", "y"))
 		next := w.both(merged, merged)
 		next.ok(judgedCompare...)
-		next.exits(verbs.CannotTell, append(judgedCompare, "--stream=out")...).says("decides which updates")
+		next.exits(verbs.CannotTell, append(judgedCompare, "--stream=out")...).says("moments of commits")
 	})
 }
 

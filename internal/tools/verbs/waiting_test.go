@@ -79,6 +79,6 @@ func TestReconcileMakesTheCallsOfASavepoint(t *testing.T) {
 		migrateGives(w, up, "a!b")
 		up.ok("reconcile").says("store rows equal 40")
 		up.ok("reconcile", "--start", dir).says("store rows equal 40")
-		as("?", nil).exits(4, "reconcile").says("a?b a!b", `"early" depends on the order`)
+		as("?", nil).exits(4, "reconcile").says("a?b a!b", `"early" depends on an order`)
 	})
 }
