@@ -8,7 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/tools/backfilled"
@@ -314,4 +317,50 @@ func TestBackfillAfterAReplayCountsOnce(t *testing.T) {
 		s.exits(0, execute+"s")
 		s.replays("", 0, 202)
 	})
+}
+
+func TestBackfillThatMayNotReadTheReplaysToARepartitionTopicIsRefused(t *testing.T) {
+	withLetter(t, "denied", letterShop{repartitions: true}, func(s *letterShop) {
+		deny := func() *kfake.FaultHandle {
+			return s.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata, kmsg.ListOffsets, kmsg.Fetch},
+				Topic: "app-replayed-topic", Err: kerr.TopicAuthorizationFailed, Count: -1})
+		}
+		denial := deny()
+		s.exits(0, "backfill --no-save s") // nothing was replayed
+		denial.Remove()
+		s.replays("", 1, 202)
+
+		denial = deny()
+		s.exits(1, execute+"s", "app-replayed-topic", "grant READ on that topic")
+		denial.Remove()
+		s.exits(0, execute+"s")
+		s.replays("", 0, 202)
+	})
+}
+
+func TestBackfillOfAWindowThatAReplayedRecordIsLateForIsRefused(t *testing.T) {
+	for name, shop := range map[string]letterShop{"input": {}, "repartition topic": {repartitions: true}} {
+		for _, pause := range []time.Duration{0, 5 * time.Hour} {
+			withLetter(t, fmt.Sprint(name, " after ", pause), shop, func(s *letterShop) {
+				s.now = s.now.Add(pause)
+				s.put("usage", "3")
+				// The replay goes after the last row that it has seen.
+				s.SendAtOnce(&kgo.Record{Topic: "customers", Key: []byte("milk"), Value: []byte("1"), Timestamp: s.now})
+				s.put("usage", "3")
+				s.replays("", 1, 214)
+				s.put("usage", "3")
+				s.hasHours = true
+				s.deploy(false)
+				s.exits(0, execute+"s") // the window does not concern it
+				s.replays("", 0, 220)
+				if pause == 0 {
+					s.exits(0, execute+"hours")
+					return
+				}
+				const why = "a replayed record is too late for"
+				s.exits(verbs.Negative, execute+"hours", why, "--allow-missing-history")
+				s.exits(0, execute+"hours"+accepting, "Accepted: "+why)
+			})
+		}
+	}
 }

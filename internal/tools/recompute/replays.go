@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/replayed"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/current"
+	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/readers"
@@ -24,7 +25,7 @@ import (
 type replays struct {
 	all      []*replayed.Replay            // those whose copies could count
 	saved    map[string]*savepoint.Replays // by repartition topic: those across Options.Start
-	isDenied bool                          // a recomputation needs no right to read it
+	isDenied bool                          // copies in users' topics show the replays to them
 }
 
 // readReplays sets Env.Replays.
@@ -37,7 +38,10 @@ func (j *Job) readReplays() error {
 		}
 	})
 	j.Env.Replays, j.replays.isDenied = all, cluster.IsDenied(err)
-	if err != nil && !j.replays.isDenied {
+	if j.replays.isDenied {
+		err = j.checkDenial(err)
+	}
+	if err != nil {
 		return err
 	}
 	slices.SortFunc(j.replays.all, func(a, b *replayed.Replay) int { return cmp.Compare(a.Original.At, b.Original.At) })
@@ -52,6 +56,19 @@ func (j *Job) readReplays() error {
 		}
 	}
 	return nil
+}
+
+// checkDenial refuses to go on without the ledger if records may have been replayed to a repartition
+// topic before a join. Nothing else shows those: the original misses its row as in the application.
+func (j *Job) checkDenial(denial error) error {
+	isJoin := func(n *graph.Node) bool { return n.LooksUpRows }
+	isBeforeJoin := func(in *graph.Input) bool {
+		return in.Source().Repartition && slices.ContainsFunc(j.flow.Downstream(nil, in.Node), isJoin)
+	}
+	if !slices.ContainsFunc(j.Graph.Inputs(), isBeforeJoin) {
+		return nil
+	}
+	return replayed.IfAnnounced(j.ctx, j.c.Cluster, j.c.Application, denial)
 }
 
 func (j *Job) readLedger(visit func(*replayed.Replay)) error {
@@ -154,5 +171,46 @@ func (j *Job) forgetReplayedLosses(at Position) {
 				at[p] = c
 			}
 		}
+	}
+}
+
+// watchLateReplays notes the nodes for which a replayed record is too late. The run gives it the
+// place of its replay in all branches, also in a window that was added since.
+func (r *Reach) watchLateReplays(h *local.Hooks) {
+	j := r.job
+	if len(j.replays.all) == 0 {
+		return
+	}
+	type record struct {
+		local.Partition
+		offset int64
+	}
+	movedAt := make(map[record]*graph.Node) // the source from which on a record has that place
+	for _, x := range j.replays.all {
+		of := x.Original
+		if in := j.Inputs[of.Topic]; in != nil && !x.IsInternal && j.Env.Replays.IsOfPresentTopic(of) {
+			movedAt[record{local.Partition{Topic: of.Topic, Number: of.Partition}, *x.CopyOffset}] = in.Node
+		}
+	}
+	sent, dropped := h.Sent, h.Dropped
+	h.Sent = func(to *graph.Input, rec engine.Record, from local.Origin) {
+		if from.Partition != nil && j.Env.Replays.HasDeferrals() &&
+			j.Env.Replays.PlaceOf(j.c.Application, to.Full(j.c.Application), rec.Key, rec.Value, rec.Time) > 0 {
+			movedAt[record{*from.Partition, from.Offset}] = to.Node
+		}
+		if sent != nil {
+			sent(to, rec, from)
+		}
+	}
+	h.Dropped = func(d drops.Drop, from local.Origin) {
+		isTooLate := d.Reason == reasonLate || d.Reason == reasonExpired
+		if all := r.drops[d.Node]; all != nil && isTooLate && from.Partition != nil && !from.IsKept {
+			source := movedAt[record{*from.Partition, from.Offset}]
+			isDropper := func(n *graph.Node) bool { return n.Name == d.Node }
+			if source != nil && slices.ContainsFunc(r.Downstream(nil, source), isDropper) {
+				all.hasLateReplay = true
+			}
+		}
+		dropped(d, from)
 	}
 }

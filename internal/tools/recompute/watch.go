@@ -19,6 +19,7 @@ import (
 // Hooks and offsets have the reasons of drops as plain strings.
 const (
 	reasonAhead    = string(processor.Ahead)
+	reasonExpired  = string(processor.Expired)
 	reasonLate     = string(processor.Late)
 	reasonNoRow    = string(processor.NoRow)
 	reasonRowNewer = string(processor.RowNewer)
@@ -35,6 +36,8 @@ type watch struct {
 type nodeDrops struct {
 	byReason map[string]int64
 	lastMiss int64 // the latest event time of a record that has found no row
+	// hasLateReplay is set if one was too late for the node in the place of its replay.
+	hasLateReplay bool
 }
 
 // Watch adds the Reach to the hooks of a pass. A Reach watches only one pass.
@@ -42,6 +45,7 @@ func (r *Reach) Watch(pass *Pass) {
 	r.watchInputs(pass)
 	r.Inputs.Watch(pass)
 	r.watchDrops(&pass.Hooks)
+	r.watchLateReplays(&pass.Hooks)
 	r.watchSessions(&pass.Hooks)
 }
 
@@ -190,6 +194,11 @@ func (r *Reach) Conclude(run *Run, at Position) {
 		if n := r.job.Inputs[topic].Node; slices.Contains(r.nodes, n) {
 			r.add(Replay, n, "records were replayed to %s during the run or after its savepoint, or without ordering",
 				topic).find(doubted)
+		}
+	}
+	for _, n := range r.nodes {
+		if r.drops[n.Name].hasLateReplay {
+			r.add(Replay, n, "a replayed record is too late for operator %q", n.Label()).find(doubted)
 		}
 	}
 	for _, c := range r.causes {
