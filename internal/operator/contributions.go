@@ -129,13 +129,21 @@ func (x *Contributions[K, V]) send(r *engine.Rec, name []byte) {
 
 // keep makes now the contribution of a row, and sends nothing.
 func (x *Contributions[K, V]) keep(name []byte, at int64) {
+	x.encode(&x.now)
+	x.write(name, x.now.entry(), at)
+}
+
+// keepUnknown gives a row an entry that cannot be decoded, so that send goes by the computed old
+// value. Without an entry, the row would never leave the group that it may be in.
+func (x *Contributions[K, V]) keepUnknown(name []byte, at int64) { x.write(name, []byte{0}, at) }
+
+func (x *Contributions[K, V]) write(name, entry []byte, at int64) {
 	if !x.rows.TakesKey(name, nil) {
 		return
 	}
-	x.encode(&x.now)
 	var e rows.Entry
-	if stored, _, _, _ := x.rows.Open(&e, name); !bytes.Equal(stored, x.now.entry()) {
-		x.rows.Write(&e, x.now.entry(), at)
+	if stored, _, _, _ := x.rows.Open(&e, name); !bytes.Equal(stored, entry) {
+		x.rows.Write(&e, entry, at)
 	}
 }
 

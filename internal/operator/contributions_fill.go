@@ -2,9 +2,11 @@ package operator
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -30,21 +32,25 @@ type keyWalk[K comparable] struct {
 	from []byte   // where the next page begins
 }
 
-// next returns the next key; ok is false after the last.
-func (w *keyWalk[K]) next() (k K, ok bool) {
+// next returns the next key of left[0]; ok is false after the last of all stores.
+func (w *keyWalk[K]) next() (key []byte, ok bool) {
 	for len(w.page) == 0 {
 		if len(w.left) == 0 {
-			return k, false
+			return nil, false
 		}
 		w.readPage()
 	}
-	name := w.page[0]
-	w.page = w.page[1:]
-	k, err := w.left[0].Decode(name)
+	key, w.page = w.page[0], w.page[1:]
+	return key, true
+}
+
+// decode returns the key that next has just returned.
+func (w *keyWalk[K]) decode(key []byte) K {
+	k, err := w.left[0].Decode(key)
 	if err != nil {
-		fatalUnreadable(w.task, w.left[0].Store, string(name), fmt.Errorf("decode the key: %w", err))
+		fatalUnreadable(w.task, w.left[0].Store, string(key), fmt.Errorf("decode the key: %w", err))
 	}
-	return k, true
+	return k
 }
 
 func (w *keyWalk[K]) readPage() {
@@ -68,15 +74,52 @@ func (g *Grouping[K, V, K2, V2]) Fill(f func(K, V) (K2, V2), tables []KeySource[
 	for _, x := range g.Topics {
 		own := KeySource[K]{t.Sub.Stores[x.slot].Name, g.Keys.Decode}
 		keys := keyWalk[K]{task: t, left: append([]KeySource[K]{own}, tables...)}
+		var hasWarned bool
 		t.FillStore(x.slot, func() (isDone bool) {
-			k, ok := keys.next()
+			key, ok := keys.next()
 			if !ok {
 				return true
 			}
-			v, at, exists := g.find(k)
-			x.now.key, x.now.value, x.now.has = groupOf(nil, k, v, exists)
-			x.keep(g.nameOf(k), at)
+			var name []byte
+			var at int64
+			err := tryRow(t, func() {
+				k := keys.decode(key)
+				name = g.nameOf(k)
+				v, rowTime, exists := g.find(k)
+				at = rowTime
+				x.now.key, x.now.value, x.now.has = groupOf(nil, k, v, exists)
+			})
+			if err == nil {
+				x.keep(name, at)
+				return false
+			}
+			x.keepUnknown(name, at)
+			if !hasWarned {
+				hasWarned = true
+				t.Env().Log.Warn("stored rows cannot be grouped; their old values are computed at their next update",
+					"store", own.Store, "error", err)
+			}
 			return false
 		})
 	}
+}
+
+// tryRow returns the error of a row that cannot be read, or for which a function fails. No record
+// has asked for the row, so the task would stop at each start, with no record to skip.
+func tryRow(t *engine.Context, f func()) (err error) {
+	defer func() {
+		p := recover()
+		if p == nil {
+			return
+		}
+		err = t.Current().Recovered("process", p)
+		if _, isBroken := errors.AsType[state.Broken](err); isBroken || current.IsOutage(err) {
+			panic(p)
+		}
+		if !current.IsFatal(p) { // the present record has nothing to do with it
+			err = current.ErrorOf(p)
+		}
+	}()
+	f()
+	return nil
 }

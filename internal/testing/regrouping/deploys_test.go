@@ -193,6 +193,38 @@ func TestNewStoreIsFilledFromTheTable(t *testing.T) {
 	expect(t, d, sums, map[string]int64{})
 }
 
+func TestRowThatTheFillCannotGroupStopsNothingAndLeavesLater(t *testing.T) {
+	const dormant = 13
+	type faults struct{ filter, group int64 } // the value for which each fails
+	declare := func(fails faults, opts ...topology.GroupOption) func(*topology.Builder) {
+		check := func(v, refused int64) int64 {
+			if v == refused {
+				panic("an old row")
+			}
+			return v
+		}
+		return func(b *topology.Builder) {
+			b.Table("rows", in, many).
+				Filter(func(_ string, v int64) bool { return check(v, fails.filter) > 0 }).
+				GroupBy(func(_ string, v int64) (string, int64) { return "all", check(v, fails.group) }, opts...).
+				Reduce("sum", many, plus, minus).To(sums)
+		}
+	}
+	for name, fails := range map[string]faults{"filter": {filter: dormant}, "GroupBy": {group: dormant}} {
+		t.Run(name, func(t *testing.T) {
+			d := topologytest.New(t, build(t, declare(faults{})), topologytest.Partitions(1))
+			d.Input(in).Send("a", dormant)
+			d.Input(in).Send("b", 100)
+			upgrade(t, d, declare(fails, topology.Shared("groups")))
+			d.Input(in).Send("b", 200)
+			expect(t, d, sums, map[string]int64{"all": 200 + dormant})
+			upgrade(t, d, declare(faults{}, topology.Shared("groups")))
+			d.Input(in).SendNull("a")
+			expect(t, d, sums, map[string]int64{"all": 200})
+		})
+	}
+}
+
 func summing[V any](value func(int64) V, cents func(V) int64) func(*topology.Builder) {
 	return func(b *topology.Builder) {
 		b.DefaultJSON()
