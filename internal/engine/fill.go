@@ -13,8 +13,10 @@ func (t *Context) FillStore(slot int, step func() (isDone bool)) {
 	t.fills = append(t.fills, fill{whole, step})
 	// A release that reads a table without its sorting topic leaves the mark in that topic's offsets.
 	t.OnBegin(func() error {
-		if *whole != t.carried.Past().FedElsewhere() {
+		if fedUpTo := t.carried.Past().FedElsewhere(); *whole < fedUpTo {
 			*whole = -1
+		} else {
+			*whole = fedUpTo // a restore lowers it, and a higher mark would hide the next growth
 		}
 		return nil
 	})

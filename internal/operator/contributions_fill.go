@@ -104,8 +104,8 @@ func (g *Grouping[K, V, K2, V2]) Fill(f func(K, V) (K2, V2), tables []KeySource[
 	}
 }
 
-// tryRow returns the error of a row that cannot be read, or for which a function fails. No record
-// has asked for the row, so the task would stop at each start, with no record to skip.
+// tryRow returns the error of a row whose key cannot be read, or for which a function fails. No
+// record has asked for the row, so the task would stop at each start, with no record to skip.
 func tryRow(t *engine.Context, f func()) (err error) {
 	defer func() {
 		p := recover()

@@ -119,11 +119,6 @@ func (f *Facts) DoubtInput(input int, upTo int64) {
 	for k := range in.since {
 		in.since[k] = max(in.since[k], upTo)
 	}
-	for slot := range f.sub.Stores {
-		if f.sub.Inputs[input].Feeds(slot) {
-			f.doubtWhole(slot)
-		}
-	}
 }
 
 // WholeStore returns the mark meta.WholeStore of a store.

@@ -24,8 +24,8 @@ func (p *Past) Follow(committed []meta.Committed) { p.committed = committed }
 // Former returns what the former input of a store has listed for it; nil if it has none.
 func (p *Past) Former(slot int) *meta.Part { return p.former.Part(nameOf(p.sub.Stores[slot])) }
 
-// FedElsewhere returns a number that changes whenever other inputs than the task's have fed its
-// stores. It is 0 if none has.
+// FedElsewhere returns a number that grows whenever a topic upstream of the task's inputs has fed
+// its stores directly. It is 0 if none has, and after the restore of a savepoint.
 func (p *Past) FedElsewhere() int64 { return max(p.former.Source.Offset.Or(0), 0) }
 
 // Parts returns all that is listed for a store: by the inputs that feed it, and then by Former.

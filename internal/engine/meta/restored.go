@@ -23,8 +23,9 @@ type Restore struct {
 	IsNew        bool // the saved topic does not have the partition
 	// ForgetsPlaces is set if other records follow the offset than at its commit.
 	ForgetsPlaces bool
-	// RewritesRows is set if functions or files of the user have changed or placed the saved rows.
-	RewritesRows bool
+	// Refilled are the full names of the stores with contributions whose tables or aggregates were
+	// changed or placed by functions or files of the user.
+	Refilled []string
 
 	Stamp int64 // for Command.Restore
 	Now   int64 // the wall clock, in ms
@@ -51,12 +52,8 @@ var (
 		}
 		return was
 	}}
-	droppedIfRewritten = rule{"drops it if rows are rewritten", func(was Number, _ int64, to *Restore) Number {
-		if to.RewritesRows {
-			return Number{}
-		}
-		return was
-	}}
+	droppedIfRewritten = rule{text: "drops it if rows are rewritten"} // see Restore.Refilled
+
 	newOffset = rule{"sets the new offset", func(_ Number, _ int64, to *Restore) Number { return Some(to.Next) }}
 	newStamp  = rule{"sets its stamp", func(_ Number, _ int64, to *Restore) Number { return Some(to.Stamp) }}
 	newTime   = rule{"sets the wall clock, except after `backfill --all`", func(was Number, _ int64, to *Restore) Number {
@@ -133,6 +130,9 @@ func (c *Committed) Restored(to Restore) Meta {
 	m.Source.Readings = was.Source.Readings.restored(&to)
 	if m.HasMarks() {
 		m.Marks.keepsLoad = true // the next owner would take an unfinished load for finished
+		for _, store := range to.Refilled {
+			m.Marks.Delete(WholeStore.Of(store))
+		}
 	}
 	for _, in := range to.Sub.Declared().Inputs {
 		m.Inputs = append(m.Inputs, NameHash(in.Full(to.App)))

@@ -31,7 +31,7 @@ func (x *Starts) Clocks(ctx context.Context, s *graph.Sub, partition int32) (met
 // topic has no committed offset, so without the clocks closed windows would open again. If the next
 // version goes back to the input, the input's offset lists the store with old clocks.
 //
-// Source.Offset of the result is the sum of the offsets at which those inputs have left the stores.
+// Source.Offset of the result is fedUpTo of partsElsewhere.
 func (x *Starts) formerParts(ctx context.Context, s *graph.Sub, partition int32) (out meta.Meta, _ error) {
 	previous := x.task(s, partition)
 	if slices.ContainsFunc(previous, func(c meta.Committed) bool { return c.Next >= 0 && !c.Known }) {
@@ -71,7 +71,8 @@ func (x *Starts) formerParts(ctx context.Context, s *graph.Sub, partition int32)
 }
 
 // partsElsewhere returns the entries that are asked for in the offsets of one partition of all
-// topics that s does not read. fedUpTo is the sum of the offsets at which they were left.
+// topics that s does not read. fedUpTo is the sum of the offsets at which they were left, in the
+// topics whose records now reach s through a sorting or repartition topic.
 func (x *Starts) partsElsewhere(ctx context.Context, s *graph.Sub, partition int32, isAsked func(meta.Part) bool) (
 	out []meta.Standing, fedUpTo meta.Number, _ error) {
 	group, err := x.past.Group(ctx)
@@ -90,17 +91,34 @@ func (x *Starts) partsElsewhere(ctx context.Context, s *graph.Sub, partition int
 	// The offset before an open transaction has old clocks, while the store gets its latest rows.
 	former, err = x.past.Stable(ctx, former)
 	x.group = nil // inherited clocks must be as new as these
+	bypassing := x.inputsBefore(resolved)
 	for _, o := range former {
 		for _, p := range o.Meta.Parts {
 			if !isAsked(p) {
+				continue
+			}
+			out = append(out, o.Meta.Standing(p.Name))
+			// An input that was only removed must start no fill: rows may count by earlier functions.
+			if !slices.Contains(bypassing, o.Topic) {
 				continue
 			}
 			left := p.Left
 			if left < 0 { // it will be this, once a build goes on without the store
 				left = o.Next
 			}
-			out, fedUpTo = append(out, o.Meta.Standing(p.Name)), meta.Some(fedUpTo.Or(0)+left)
+			fedUpTo = meta.Some(fedUpTo.Or(0) + left)
 		}
 	}
 	return out, fedUpTo, err
+}
+
+// inputsBefore returns the topics whose records reach a sub-topology, also through other ones.
+func (x *Starts) inputsBefore(s *graph.Sub) (topics []string) {
+	upstream := graph.NewFlow(graph.Parents|graph.Repartitions, x.graph.Subs...).Upstream(nil, s.Nodes...)
+	for _, in := range x.graph.Inputs() {
+		if slices.Contains(upstream, in.Node) {
+			topics = append(topics, in.Full(x.app))
+		}
+	}
+	return topics
 }

@@ -87,12 +87,23 @@ func (o *opener) acceptStateGaps(now int64) error {
 			for _, i := range o.inputs {
 				if in := o.sub.Inputs[i]; g.Kind == meta.GapUnread && in.Repartition ||
 					g.Kind == meta.GapCopied && in.Feeds(g.Slot) {
-					o.DoubtInput(i, now)
+					o.doubtInputAndContributions(i, now)
 				}
 			}
 		}
 	}
 	return err
+}
+
+// doubtInputAndContributions is for gaps after which the contributions of a grouped table may differ
+// from what its aggregates have got. Input that is only skipped or read again leaves them right.
+func (o *opener) doubtInputAndContributions(input int, now int64) {
+	o.DoubtInput(input, now)
+	for slot, d := range o.sub.Stores {
+		if d.Layout.HasContributions && o.sub.Inputs[input].Feeds(slot) {
+			o.DoubtStore(slot)
+		}
+	}
 }
 
 // checkTruncations refuses changelogs that have lost their beginning. It does so even if the store

@@ -294,6 +294,6 @@ func (o *opener) acceptOldOffsets() {
 	now := time.Now().UnixMilli()
 	o.Accept(meta.GapMoved.Clock(), now)
 	for _, i := range o.inputs {
-		o.DoubtInput(i, now)
+		o.doubtInputAndContributions(i, now)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk"
@@ -35,14 +36,22 @@ type helpDesk struct {
 	*apptest.World
 	skipsSpam  bool
 	isSorted   bool
+	hasOwners  bool // a second table
+	needsOwner bool // only tickets with one count
+	allowsMove bool
 	partitions int32
 	running    *apptest.Instance
 }
 
+func atEmptyHelpDesk(t *testing.T, body func(w *helpDesk)) {
+	apptest.Run(t, map[string]int32{"tickets": 2, "owners": 2, "sums": 1}, func(world *apptest.World) {
+		body(&helpDesk{World: world, partitions: 2})
+	})
+}
+
 // atHelpDesk calls body after a deploy that has added the filter, with six tickets of each kind.
 func atHelpDesk(t *testing.T, body func(w *helpDesk)) {
-	apptest.Run(t, map[string]int32{"tickets": 2, "sums": 1}, func(world *apptest.World) {
-		w := &helpDesk{World: world, partitions: 2}
+	atEmptyHelpDesk(t, func(w *helpDesk) {
 		w.start()
 		w.setAll("spam", "spam")
 		w.setAll("bug", "bug")
@@ -60,15 +69,21 @@ func (w *helpDesk) builder() *topology.Builder {
 	if w.isSorted {
 		b, tickets = topology.NewStrict(time.Second), tickets.TimedByTimestamp()
 	}
-	b.Stream(tickets).ToTable("tickets", many).
-		Filter(func(_, kind string) bool { return kind == "bug" || kind == "spam" && !skipsSpam }).
+	rows := b.Stream(tickets).ToTable("tickets", many)
+	if w.hasOwners {
+		owners := b.Stream(topology.NewTopic("owners", serde.String(), serde.String())).GroupByKey().Count("owners", many)
+		if w.needsOwner {
+			rows = rows.Join(owners, func(kind string, _ int64) string { return kind })
+		}
+	}
+	rows.Filter(func(_, kind string) bool { return kind == "bug" || kind == "spam" && !skipsSpam }).
 		GroupBy(func(id, kind string) (string, string) { return kind, "text of " + id }).Count("open", many).To(sums)
 	return b
 }
 
 func (w *helpDesk) config() kolk.Config {
 	c := w.Config("app")
-	c.Standbys, c.HTTP.WriteToken = 1, "writes"
+	c.Standbys, c.HTTP.WriteToken, c.AllowMovedOffsets = 1, "writes", w.allowsMove
 	return c
 }
 
@@ -81,10 +96,12 @@ func (w *helpDesk) start() {
 func (w *helpDesk) stop() { w.OK(w.running.Stop()) }
 
 // setAll sets six tickets whose ids begin with a prefix.
-func (w *helpDesk) setAll(prefix, kind string) {
+func (w *helpDesk) setAll(prefix, kind string) { w.setIn("tickets", prefix, kind) }
+
+func (w *helpDesk) setIn(topic, prefix, value string) {
 	w.SendN(6, func(i int) *kgo.Record {
 		id := fmt.Append(nil, prefix, i)
-		return &kgo.Record{Topic: "tickets", Partition: graph.Partition(id, w.partitions), Key: id, Value: []byte(kind)}
+		return &kgo.Record{Topic: topic, Partition: graph.Partition(id, w.partitions), Key: id, Value: []byte(value)}
 	})
 	w.Wait(5 * time.Second)
 }
@@ -242,6 +259,77 @@ func TestRowsFromAFileGetNewContributions(t *testing.T) {
 		w.start()
 		w.setAll("bug", "closed")
 		w.expect(0, 6)
+		w.closeAll()
+	})
+}
+
+func TestRowsThatARemovedJoinHadLeftOutAreNotSubtracted(t *testing.T) {
+	atEmptyHelpDesk(t, func(w *helpDesk) {
+		w.hasOwners, w.needsOwner = true, true
+		w.start()
+		w.setIn("owners", "bug", "ann")
+		w.setAll("spam", "spam")
+		w.setAll("bug", "bug")
+		w.expect(0, 6)
+		w.stop()
+		w.hasOwners, w.needsOwner = false, false
+		w.start()
+		w.expect(0, 6)
+		w.closeAll()
+	})
+}
+
+func TestRowsOfAnotherStoreLeaveTheContributions(t *testing.T) {
+	atHelpDesk(t, func(w *helpDesk) {
+		w.stop()
+		w.hasOwners = true
+		w.start()
+		w.setIn("owners", "bug", "ann")
+		dir, file := w.saveAndStop(), filepath.Join(w.T.TempDir(), "owners")
+		w.OK(os.WriteFile(file, []byte(`{"key": "bug0", "value": 2}`+"\n"), 0o644))
+		w.command(0, "savepoint restore --execute --replace --rows owners="+file, dir)
+		w.start()
+		w.expect(6, 6)
+		w.closeAll()
+	})
+}
+
+// The restored offsets of the input no longer say that it has once fed the table directly.
+func TestRestoreOfASortedInputLeavesTheContributions(t *testing.T) {
+	atEmptyHelpDesk(t, func(w *helpDesk) {
+		w.start()
+		w.setAll("spam", "spam")
+		w.stop()
+		w.isSorted = true
+		w.start()
+		w.setAll("bug", "bug")
+		w.expect(6, 6)
+		w.command(0, "savepoint restore --execute --replace", w.saveAndStop())
+		w.skipsSpam = true
+		w.start()
+		w.expect(6, 6)
+		w.closeAll()
+	})
+}
+
+func TestSkippedInputLeavesTheContributions(t *testing.T) {
+	atHelpDesk(t, func(w *helpDesk) {
+		w.stop()
+		w.setAll("skipped", "bug")
+		ctx := w.T.Context()
+		committed, err := w.Admin.FetchOffsets(ctx, "app")
+		w.OK(err)
+		ends, err := w.Admin.ListEndOffsets(ctx, "tickets")
+		w.OK(err)
+		var moved kadm.Offsets
+		for partition, o := range committed["tickets"] {
+			o.At = ends["tickets"][partition].Offset
+			moved.Add(o.Offset)
+		}
+		w.OK(w.Admin.CommitAllOffsets(ctx, "app", moved))
+		w.allowsMove = true
+		w.start()
+		w.expect(6, 6)
 		w.closeAll()
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 	"github.com/kolkstreams/kolk/serde/registry"
@@ -75,7 +76,7 @@ func (o Options) Apply(ctx context.Context, p *savepoint.Plan) error {
 		return err
 	}
 	var faults []error
-	p.RewritesRows = len(o.Convert)+len(o.Rows) > 0 || m.placesRows()
+	p.Refilled = m.outdatedContributions()
 	for _, f := range p.Fills {
 		faults = append(faults, m.apply(f))
 		rows := f.Rows
@@ -89,6 +90,32 @@ func (o Options) Apply(ctx context.Context, p *savepoint.Plan) error {
 		}
 	}
 	return errors.Join(faults...)
+}
+
+// outdatedContributions returns meta.Restore.Refilled. Other groupings must keep theirs: a fill goes
+// by today's functions, and their rows may count by earlier ones.
+func (m *migration) outdatedContributions() (stores []string) {
+	flow := graph.NewFlow(graph.Parents|graph.Repartitions, m.Client.Graph.Subs...)
+	placesRows := m.placesRows()
+	isRewritten := func(store string) bool {
+		_, isLoaded := m.Rows[store]
+		return isLoaded || slices.Contains(m.Convert, store)
+	}
+	hasRewrittenStore := func(n *graph.Node) bool { return slices.ContainsFunc(n.Together, isRewritten) }
+	hasStore := func(n *graph.Node) bool { return n.WrittenStore != "" }
+	isTable := func(n *graph.Node) bool { return hasStore(n) && n.Holds != graph.UntilEventTime } // not a buffer
+	for sink := range flow.Output {
+		for _, d := range flow.Sub[sink].Stores {
+			if !d.Layout.HasContributions || !slices.Contains(sink.Together, d.Name) {
+				continue
+			}
+			grouping := slices.Concat(flow.Upstream(isTable, sink), flow.Downstream(hasStore, sink))
+			if placesRows || slices.ContainsFunc(grouping, hasRewrittenStore) {
+				stores = append(stores, d.Full())
+			}
+		}
+	}
+	return stores
 }
 
 // placesRows reports whether a function of the user moves the rows of a store.
@@ -113,7 +140,7 @@ func (m *migration) apply(f *savepoint.Fill) (err error) {
 	store, _ := m.catalog.Store(name)
 	file, isLoaded := m.Rows[name]
 	switch isConverted := slices.Contains(m.Convert, name); {
-	case f.Decl.Layout.HasContributions && m.RewritesRows && !isLoaded && !isConverted:
+	case slices.Contains(m.Refilled, f.Decl.Full()) && !isLoaded && !isConverted:
 		f.Saved, f.Rows = nil, m.Savepoint.Rows(nil) // the task fills it from the new rows
 		return nil
 	case isLoaded && isConverted:

@@ -75,8 +75,8 @@ type Plan struct {
 	Resent    []string      `json:"-"`
 	Savepoint *Savepoint    `json:"-"`
 	Client    *admin.Client `json:"-"`
-	// RewritesRows is that of meta.Restore. RestoreOptions.Migrate sets it.
-	RewritesRows bool `json:"-"`
+	// Refilled is that of meta.Restore. RestoreOptions.Migrate sets it.
+	Refilled []string `json:"-"`
 
 	o      RestoreOptions
 	ranges map[string][]changelog.Range // of the topics that exist

@@ -337,7 +337,7 @@ func (x *restore) target(in *Position, partition int32) meta.Restore {
 	return meta.Restore{App: x.Application, Sub: in.Sub, Input: in.Input, TopicID: x.to.Topics.ID,
 		Next: next, End: x.ranges[in.Topic][partition].End, KeepsOffsets: keepsOffsets, IsNew: isNew,
 		ForgetsPlaces: in.Input.IsInternal() || goesBack || in.Partitions%max(in.Was, 1) != 0,
-		Stamp:         x.stamp, Now: time.Now().UnixMilli(), IsRepair: x.IsRepair, RewritesRows: x.RewritesRows}
+		Stamp:         x.stamp, Now: time.Now().UnixMilli(), IsRepair: x.IsRepair, Refilled: x.Refilled}
 }
 
 // unlock commits the true offsets.
