@@ -155,6 +155,8 @@ func (r *tapesRun) roll(binary string) {
 		r.watch(r.running[i])
 		if r.running[1-i] != nil {
 			r.awaitMembers(2)
+		} else {
+			r.awaitEvents() // the release wipes the empty stores of a task that moves before its first commit
 		}
 	}
 }
