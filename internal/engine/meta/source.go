@@ -25,6 +25,9 @@ type Source struct {
 	// Began is the offset at which the application began to read the partition, if its input had a
 	// start position then. Recomputations begin there too.
 	Began Number
+	// SortedFrom is the offset at which a build with a sorting topic took the partition over from one
+	// without it.
+	SortedFrom Number
 	// ConfluentKeys is set if the application has keys of a schema registry, and stores them in
 	// Confluent's encoding unless it chooses the legacy one. Up to 0.7.0, that was the default.
 	ConfluentKeys Number

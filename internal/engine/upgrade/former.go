@@ -93,13 +93,20 @@ func (x *Starts) partsElsewhere(ctx context.Context, s *graph.Sub, partition int
 	x.group = nil // inherited clocks must be as new as these
 	bypassing := x.inputsBefore(resolved)
 	for _, o := range former {
+		// Left would not do here: a drained sorting topic hands the stores back, so it follows the input.
+		isSorted := slices.ContainsFunc(resolved.Inputs, func(in *graph.Input) bool {
+			return in.Sorts != nil && in.Sorts.Full(x.app) == o.Topic
+		})
+		if isSorted {
+			fedUpTo = meta.Some(fedUpTo.Or(0) + sortedFrom(o.Committed).Or(0))
+		}
 		for _, p := range o.Meta.Parts {
 			if !isAsked(p) {
 				continue
 			}
 			out = append(out, o.Meta.Standing(p.Name))
 			// An input that was only removed must start no fill: rows may count by earlier functions.
-			if !slices.Contains(bypassing, o.Topic) {
+			if isSorted || !slices.Contains(bypassing, o.Topic) {
 				continue
 			}
 			left := p.Left
@@ -110,6 +117,15 @@ func (x *Starts) partsElsewhere(ctx context.Context, s *graph.Sub, partition int
 		}
 	}
 	return out, fedUpTo, err
+}
+
+// sortedFrom returns meta.Source.SortedFrom for an input that has a sorting topic now, whether or not
+// its task has committed since the deploy.
+func sortedFrom(c meta.Committed) meta.Number {
+	if c.Meta.Sorting.Topic == "" {
+		return meta.Some(c.Next)
+	}
+	return c.Meta.Source.SortedFrom
 }
 
 // inputsBefore returns the topics whose records reach a sub-topology, also through other ones.

@@ -144,6 +144,9 @@ func (x *Starts) source(ctx context.Context, s *graph.Sub, in *graph.Input, c me
 	if !in.IsInternal() {
 		out.TaskCount = meta.Some(int64(x.count(in.Name)))
 	}
+	if in.SortedBy != nil && c.Next >= 0 {
+		out.SortedFrom = sortedFrom(c)
+	}
 	hasStart := in.Start != graph.Start{}
 	switch {
 	case c.Next < 0 && hasStart && in.Pattern == nil: // the topic does not show where that has led

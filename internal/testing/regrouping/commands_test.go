@@ -196,6 +196,23 @@ func TestStoreIsFilledAgainAfterAnotherInputHasFedTheTable(t *testing.T) {
 	})
 }
 
+func TestContributionsSurviveARestartOfAnInputThatIsSortedNow(t *testing.T) {
+	atEmptyHelpDesk(t, func(w *helpDesk) {
+		w.start()
+		w.setAll("spam", "spam")
+		w.stop()
+		w.isSorted = true
+		w.start()
+		w.setAll("bug", "bug")
+		w.expect(6, 6)
+		w.stop()
+		w.skipsSpam = true
+		w.start()
+		w.expect(6, 6)
+		w.closeAll()
+	})
+}
+
 func TestBackfilledRowsAreSubtractedAsTheyWereRecomputed(t *testing.T) {
 	atHelpDesk(t, func(w *helpDesk) {
 		w.command(verbs.Negative, "reconcile --store open")
