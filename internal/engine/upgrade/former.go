@@ -119,8 +119,8 @@ func (x *Starts) partsElsewhere(ctx context.Context, s *graph.Sub, partition int
 	return out, fedUpTo, err
 }
 
-// sortedFrom returns meta.Source.SortedFrom for an input that has a sorting topic now, whether or not
-// its task has committed since the deploy.
+// sortedFrom returns meta.Source.SortedFrom for an input that has a sorting topic now, whether or
+// not its task has committed since the deploy.
 func sortedFrom(c meta.Committed) meta.Number {
 	if c.Meta.Sorting.Topic == "" {
 		return meta.Some(c.Next)

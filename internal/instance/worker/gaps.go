@@ -95,8 +95,9 @@ func (o *opener) acceptStateGaps(now int64) error {
 	return err
 }
 
-// doubtInputAndContributions is for gaps after which the contributions of a grouped table may differ
-// from what its aggregates have got. Input that is only skipped or read again leaves them right.
+// doubtInputAndContributions is for gaps after which the contributions of a grouped table may
+// differ from what its aggregates have got. Input that is only skipped or read again leaves them
+// right.
 func (o *opener) doubtInputAndContributions(input int, now int64) {
 	o.DoubtInput(input, now)
 	for slot, d := range o.sub.Stores {

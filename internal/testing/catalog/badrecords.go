@@ -211,8 +211,8 @@ func (w *writer) turnOf(tombstone Record, rest []Record) (at int64, isTied bool)
 }
 
 // withTombstonesInTurn moves each tombstone of a stream before the first record of its key that has
-// overtaken it in a sorted log, and gives it the time of that record. A record that precedes it both
-// in the partition and in time is deleted in any case.
+// overtaken it in a sorted log, and gives it the time of that record. A record that precedes it
+// both in the partition and in time is deleted in any case.
 func withTombstonesInTurn(log []logged) []logged {
 	for i := 0; i < len(log); i++ {
 		x := log[i]

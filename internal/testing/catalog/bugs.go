@@ -32,6 +32,7 @@ const (
 	Fails         BugKind = "fails"
 )
 
+// String says where the bug is, and what it does.
 func (b Bug) String() string {
 	if b.SparesOutput {
 		return fmt.Sprintf("a function after the topic of %s %s", b.At, b.Kind)

@@ -176,7 +176,8 @@ func (p *repair) compactTables() error {
 	return err
 }
 
-// cutBeforeStart removes the events that the savepoint has counted, as far as the twin has read them.
+// cutBeforeStart removes the events that the savepoint has counted, as far as the twin has read
+// them.
 func (p *repair) cutBeforeStart() error {
 	saved, err := savepoint.Open(p.start)
 	if err != nil {
@@ -378,7 +379,8 @@ func (p *repair) followUp() error {
 	return nil
 }
 
-// differingLine is a row of reconcile's table: the name, and the counts of missing and different rows.
+// differingLine is a row of reconcile's table: the name, and the counts of missing and different
+// rows.
 var differingLine = regexp.MustCompile(`(?m)^(?:store|topic) (\S+) +different +\d+ +(\d+) +\d+ +(\d+) `)
 
 // reconcile may find only the events of the wrong function, which no repair takes back.

@@ -92,8 +92,8 @@ func (o Options) Apply(ctx context.Context, p *savepoint.Plan) error {
 	return errors.Join(faults...)
 }
 
-// outdatedContributions returns meta.Restore.Refilled. Other groupings must keep theirs: a fill goes
-// by today's functions, and their rows may count by earlier ones.
+// outdatedContributions returns meta.Restore.Refilled. Other groupings must keep theirs: a fill
+// goes by today's functions, and their rows may count by earlier ones.
 func (m *migration) outdatedContributions() (stores []string) {
 	flow := graph.NewFlow(graph.Parents|graph.Repartitions, m.Client.Graph.Subs...)
 	placesRows := m.placesRows()

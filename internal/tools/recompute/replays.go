@@ -58,8 +58,9 @@ func (j *Job) readReplays() error {
 	return nil
 }
 
-// checkDenial refuses to go on without the ledger if records may have been replayed to a repartition
-// topic before a join. Nothing else shows those: the original misses its row as in the application.
+// checkDenial refuses to go on without the ledger if records may have been replayed to a
+// repartition topic before a join. Nothing else shows those: the original misses its row as in the
+// application.
 func (j *Job) checkDenial(denial error) error {
 	isJoin := func(n *graph.Node) bool { return n.LooksUpRows }
 	isBeforeJoin := func(in *graph.Input) bool {

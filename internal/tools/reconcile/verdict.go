@@ -43,11 +43,7 @@ func (v *view) judge(t *tally, g *group) {
 	}
 	row := t.row(g.id())
 	if len(rest) == 0 { // the recomputation has repeated a producer's mistake
-		a, b := cells[0], cells[twin]
-		row.Partition, row.Got = new(a.partition()), t.json(a.value)
-		row.Note = fmt.Sprintf("partition %d has this key too, with %s: the input has it in both", b.partition(),
-			t.json(b.value))
-		t.count(row, "")
+		t.countTwins(row, cells[0], cells[twin])
 		return
 	}
 	t.Equal += equal
@@ -94,6 +90,14 @@ func (v *view) judge(t *tally, g *group) {
 		}
 		t.count(row, excuse)
 	}
+}
+
+// countTwins counts a key that is in two partitions as different.
+func (t *tally) countTwins(row diff.Row, a, b cell) {
+	row.Partition, row.Got = new(a.partition()), t.json(a.value)
+	row.Note = fmt.Sprintf("partition %d has this key too, with %s: the input has it in both", b.partition(),
+		t.json(b.value))
+	t.count(row, "")
 }
 
 // hasOnePlace reports whether each key of a target belongs into one partition.
