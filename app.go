@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/figures"
 	"github.com/kolkstreams/kolk/internal/instance/host"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/query"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
@@ -383,4 +385,103 @@ func (a *App) running() (query.Instance, error) {
 		return nil, stoppedError{}
 	}
 	return nil, fmt.Errorf("%w: the application has not joined its group yet", store.ErrRestoring)
+}
+
+// withDrain returns the context of Run for the instance, and a function that drains the instance
+// once this context has ended. A failure ends the drain, even if it comes before that call.
+func (a *App) withDrain(ctx context.Context) (_ context.Context, drain func() error) {
+	drains := sync.OnceValue(func() bool {
+		in := instanceOf(a)
+		return in != nil && (in.CanDrain() || a.queries.Callers.AreWaiting())
+	})
+	draining, cancel := context.WithCancelCause(context.Background())
+	end := func(cause error) bool {
+		if ctx.Err() == nil || !drains() {
+			return false
+		}
+		if draining.Err() == nil {
+			a.config.Logger.Warn("a failure ends the drain; the next owner of the task tries again", "error", cause,
+				"remedy", "if a function uses the context of Run, give it one that lasts until Run has returned")
+		}
+		cancel(cause)
+		return true
+	}
+	return current.WithDrain(ctx, end), func() error {
+		in := instanceOf(a)
+		if drains() && in.CanDrain() {
+			a.status.Set(report.Stopping, "draining: tasks run here until other instances can take them")
+			err := in.Drain(draining)
+			if err != nil {
+				return err
+			}
+		}
+		a.refusesSend.Store(true) // a steady flow of requests would never end
+		if !drains() || !a.queries.Callers.AreWaiting() {
+			return nil
+		}
+		a.status.Set(report.Stopping, "answering the callers that wait")
+		return in.AnswerCallers(draining, a.queries.Callers.AreWaiting)
+	}
+}
+
+// closeServer gives the user's handlers until stopBy. Others are not worth that wait, such as the
+// download of a peer, or a connection on which a browser has sent nothing yet.
+func (a *App) closeServer(server *serve.Server, stopBy time.Time) {
+	if a.queries.Callers.HaveRequests() {
+		server.CloseWithin(time.Until(stopBy))
+		return
+	}
+	server.Close()
+}
+
+// PauseHealth describes a pause of the application.
+type PauseHealth struct {
+	// Holder is "operator" for App.Pause and the command pause. Otherwise it is the name of the
+	// command that needs the pause, or "until-end" for run --until-end.
+	Holder string
+	Reason string
+	Since  time.Time
+	// Stage is "approaching" on the way to a command's offsets, then "draining" and "stopping", and
+	// "paused" once every task has acknowledged the pause.
+	Stage string
+}
+
+// Pause pauses all instances of the application, and returns when every task has acknowledged that.
+// No task processes or writes then, but queries and SQL sinks continue. The pause is stored in
+// Kafka and lasts until Resume, even if ctx ends first. This App does not have to be running.
+//
+// Do not wait for Pause in a function of the topology or in a hook: their task could not stop.
+func (a *App) Pause(ctx context.Context, reason string) error {
+	return withPauses(a, "pause", func(c *pause.Client) error {
+		r, err := c.Plan(ctx, a.graph, pause.Request{Reason: reason})
+		if err != nil {
+			return err
+		}
+		p, err := c.Store(ctx, r)
+		if err == nil {
+			_, err = c.Confirm(ctx, p)
+		}
+		return err
+	})
+}
+
+// Resume ends the pause of Pause or the command pause, if there is one.
+func (a *App) Resume(ctx context.Context) error {
+	return withPauses(a, "resume", func(c *pause.Client) error { return c.Remove(ctx, pause.Operator) })
+}
+
+// withPauses is no method for the same reason as instanceOf.
+func withPauses(a *App, doing string, f func(*pause.Client) error) error {
+	settings := a.settings()
+	c, err := cluster.New(settings.Cluster(doing))
+	if err == nil {
+		defer c.Close()
+		client := pause.NewClient(c)
+		defer client.Close()
+		err = f(client)
+	}
+	if err != nil {
+		return fmt.Errorf("kolk: %s: %w", doing, public(err))
+	}
+	return nil
 }

@@ -1,9 +1,14 @@
 package kolk
 
 import (
+	"maps"
+	"slices"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/engine/keycheck"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/processor"
 )
 
@@ -266,4 +271,139 @@ type NoticeHealth struct {
 	// WrongResults reports whether the kind means that results are or may be wrong, lost or repeated.
 	// For the kind serde, it is false for an encryption rule.
 	WrongResults bool
+}
+
+// StandbyState says how soon a standby or a warm-up could take over its task.
+type StandbyState int
+
+// The states of a standby or a warm-up.
+const (
+	StandbyLoading StandbyState = iota + 1 // it is catching up with the changelogs
+	StandbyWarm                            // it has caught up
+	StandbyFailed                          // it cannot catch up; a notice says why
+)
+
+// String returns the name of the state in lower case.
+func (s StandbyState) String() string { return report.ReplicaState(s).String() }
+
+// MarshalText returns the name of the state.
+func (s StandbyState) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
+
+// StandbyHealth describes a standby or a warm-up on this instance.
+//
+// Judge it by State and Age. Lag counts changelog offsets up to the last known end, so it does not
+// grow while the brokers do not respond.
+type StandbyHealth struct {
+	Task   string
+	WarmUp bool // the task is to move here
+	State  StandbyState
+	Lag    int64 // offsets up to the last known ends of the changelogs
+	// Age bounds how stale the stores are: they have every commit that is older. It is zero while
+	// no bound is known, as during the first load.
+	Age time.Duration
+}
+
+// PlannedMove is a task that moves to this instance when its warm-up has caught up.
+type PlannedMove struct {
+	Task string
+	From string // id of the instance that has the task; empty during the hand-over
+}
+
+// snapshot returns the status of the instance, with the parts that the instance does not report.
+func (a *App) snapshot() report.Snapshot {
+	s := a.status.Snapshot()
+	s.WantedStandbys = a.config.Standbys
+	if id := a.queries.NoAddress(); id != "" {
+		s.Notices = append(s.Notices, notice.Notice{Kind: notice.NoAddress, Subject: "instance " + id,
+			Problem: "queries of its state fail, because the group does not know its address",
+			Remedy:  "set HTTP.URL of each instance, or name a host in HTTP.Listen"})
+	}
+	in := instanceOf(a)
+	if in == nil {
+		return s
+	}
+	order := in.Pauses()
+	s.Pauses, s.IsPaused = order.Pauses, order.Stage >= pause.Draining
+	s.MissingStandbys, s.PlannedMoves = in.MissingStandbys(), in.PlannedMoves()
+	if s.State == report.Running && in.IsTrial() {
+		s.Reason += "; another version writes the real outputs"
+	}
+	if order.Role.Heir != "" {
+		s.IsReady = false
+		if s.State == report.Running {
+			s.Reason += "; this one is retired"
+		}
+	}
+	if s.State == report.Running && s.IsPaused {
+		s.Reason += "; the application is paused" // probes show this to everybody, so without its reason
+	}
+	return s
+}
+
+func healthOf(s report.Snapshot) Health {
+	h := Health{State: State(s.State), Since: s.Since, Reason: s.Reason, Err: s.Err, URL: s.URL, Ready: s.IsReady,
+		RestoreLeft: s.RestoreLeft, Commits: s.Commits, Records: s.Records, MissingStandbys: s.MissingStandbys}
+	for _, n := range s.Notices {
+		h.Notices = append(h.Notices, Notice{n.Subject, n.Problem, n.Remedy})
+	}
+	for _, n := range slices.Concat(s.Notices, s.Infos) {
+		h.AllNotices = append(h.AllNotices, NoticeHealth{Kind: string(n.Kind), Severity: n.Severity(),
+			Subject: n.Subject, Problem: n.Problem, Remedy: n.Remedy, WrongResults: n.MeansWrongResults()})
+	}
+	for _, id := range slices.Sorted(maps.Keys(s.Tasks)) {
+		h.Tasks = append(h.Tasks, taskHealthOf(s.Tasks[id]))
+	}
+	for _, g := range s.Globals {
+		h.Globals = append(h.Globals, GlobalHealth{Store: StoreHealth(g.Store), Topic: g.Table.Topic,
+			Restores: progressOf(report.GlobalTask, g.Copies), Dropped: g.Dropped})
+	}
+	for _, id := range slices.Sorted(maps.Keys(s.Replicas)) {
+		r := s.Replicas[id]
+		h.Standbys = append(h.Standbys,
+			StandbyHealth{Task: r.Task, WarmUp: r.IsWarmUp, State: StandbyState(r.State), Lag: r.Lag, Age: r.Age()})
+	}
+	for _, c := range s.Copies {
+		h.Copies = append(h.Copies, CopyProgress(c))
+	}
+	for _, m := range s.PlannedMoves {
+		h.PlannedMoves = append(h.PlannedMoves, PlannedMove(m))
+	}
+	for _, p := range s.Pauses {
+		h.Pauses = append(h.Pauses, PauseHealth{p.Holder, p.Reason, p.Since, p.Stage.String()})
+	}
+	return h
+}
+
+func taskHealthOf(r report.TaskStatus) TaskHealth {
+	h := TaskHealth{Task: r.ID, State: TaskState(r.State), Worker: r.Worker, Lag: r.Lag, StreamTime: r.StreamTime,
+		ClosedIdle: r.ClosedIdle, Dropped: r.Dropped, Waiting: r.Waiting, Skew: r.Skew,
+		Restores: progressOf(r.ID, r.Restores), DiskBytes: r.DiskBytes,
+		RestoreForecast: r.Forecast, RestoreSpeedMeasured: r.IsSpeedMeasured}
+	if p := r.Slowest; p != nil {
+		h.Slowest = &SlowPartition{p.Topic, p.Partition, p.Since, p.Behind}
+	}
+	for _, c := range r.Held {
+		h.Held = append(h.Held, HeldClock(c))
+	}
+	for _, st := range r.Stores {
+		h.Stores = append(h.Stores, StoreHealth(st))
+	}
+	for _, m := range r.Misses {
+		h.Misses = append(h.Misses, Misses{Join: m.Node, Cause: processor.Reason(m.Cause), Records: m.Count})
+	}
+	for _, k := range r.HotKeys {
+		h.HotKeys = append(h.HotKeys, HotKey(k))
+	}
+	for _, e := range r.LargeEntries {
+		h.LargeEntries = append(h.LargeEntries, LargeEntry(e))
+	}
+	for _, k := range r.LargeKeys {
+		h.LargeKeys = append(h.LargeKeys, LargeKey(k))
+	}
+	for _, p := range keycheck.Wrong(r.PartitionChecks) {
+		e := p.Example
+		h.Misplaced = append(h.Misplaced, Misplaced{Topic: p.Topic, Sampled: p.Sampled, Elsewhere: p.Misplaced,
+			Partition: e.Partition, Offset: e.Offset, Key: e.Key, Wanted: e.Expected})
+	}
+	return h
 }

@@ -2,10 +2,14 @@ package kolk
 
 import (
 	"context"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/processor"
@@ -98,4 +102,95 @@ func dropHook(f func(Drop)) func(drops.Drop) {
 		f(Drop{Task: d.Task, Node: d.Node, Reason: processor.Reason(d.Reason), Time: time.UnixMilli(d.Time),
 			Source: processor.Metadata{Topic: d.Topic, Partition: d.Partition, Offset: d.Offset}})
 	}
+}
+
+// guardedHooks calls the hooks that belong to no record. They only observe, so after a panic the
+// App can stop in order, with a commit. Run then returns the panic.
+type guardedHooks struct {
+	*Hooks
+	log    *slog.Logger
+	intact context.Context // ends with the first panic as its cause
+	fail   context.CancelCauseFunc
+}
+
+func guardHooks(hooks *Hooks, log *slog.Logger) *guardedHooks {
+	h := &guardedHooks{Hooks: hooks, log: log}
+	h.intact, h.fail = context.WithCancelCause(context.Background())
+	return h
+}
+
+// catch is deferred around the call of a hook.
+func (h *guardedHooks) catch(name string) {
+	p := recover()
+	if p == nil || h.err() != nil {
+		return
+	}
+	err := fmt.Errorf("kolk: Hooks.%s: %w", name, &current.PanicError{Value: p})
+	h.log.Error("stopping after an error", "error", err, "stack", string(debug.Stack()))
+	h.fail(err)
+}
+
+// err returns the first panic, or nil.
+func (h *guardedHooks) err() error { return context.Cause(h.intact) }
+
+// untilPanic calls run with a context that a panic ends.
+func (h *guardedHooks) untilPanic(ctx context.Context, run func(context.Context) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(h.intact, cancel)()
+	err := run(ctx)
+	if err != nil {
+		return err
+	}
+	return h.err()
+}
+
+// progressOf returns the restores of a task's stores, or the copies of a global table's partitions.
+func progressOf(task string, all []report.RestoreState) (out []RestoreProgress) {
+	for _, st := range all {
+		p := RestoreProgress{Task: task, Store: st.Store, Topic: st.Topic, Partition: st.Partition,
+			Position: st.Position, End: st.End, Records: st.Records, Bytes: st.Bytes, Share: st.Share,
+			RecordsPerSec: st.Rate, Left: st.Left, Done: st.Done}
+		if !st.StalledSince.IsZero() {
+			p.Stalled = time.Since(st.StalledSince)
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// restoring calls OnRestore for each restore about once a second, until the caller calls done. A
+// restore that is done is reported once.
+func (h *guardedHooks) restoring(ctx context.Context, task string, all []report.Restore) (done func()) {
+	hook := h.OnRestore
+	if hook == nil {
+		return func() {}
+	}
+	isDone := make([]bool, len(all))
+	call := func() {
+		defer h.catch("OnRestore")
+		for i, p := range progressOf(task, report.States(all)) {
+			if !isDone[i] {
+				hook(p)
+				isDone[i] = p.Done
+			}
+		}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		tick := time.NewTicker(time.Second)
+		defer tick.Stop()
+		for {
+			call()
+			select {
+			case <-tick.C:
+			case <-ctx.Done():
+				call()
+				return
+			}
+		}
+	}()
+	return func() { cancel(); <-ended }
 }
