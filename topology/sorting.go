@@ -8,6 +8,10 @@ import (
 )
 
 // This file alone decides which inputs are sorted: see graph.Sorting.
+//
+// An input with state is sorted in a repartition topic that keeps partition numbers, so no key
+// moves. Sorting in the source's own queue would put state ahead of the committed offset, and
+// savepoints, pauses and replays rely on the opposite.
 
 // ordering is the part of a node for that.
 type ordering struct {

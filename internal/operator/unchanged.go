@@ -9,6 +9,11 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 )
 
+// SkipUnchanged has no store. Its own copy of the rows would be empty after the deploy that adds
+// it, and double the changelogs. Serdes can leave fields out, so it compares content in memory.
+// After a deploy that changes an unstored function before it, a row keeps the former result until
+// it changes.
+
 // SkipUnchanged returns the engine.Receive that passes the updates of a table to next, unless their
 // old and new values are equal. in is a Port for the table's keys and Changes. The delete of a row
 // that does not exist is passed on: an output may still have the row.

@@ -1,5 +1,10 @@
 // Package replayed reads the ledger in which `dlq replay` notes what it has sent, for all that must
 // count such a record once: instances, recomputations, and the commands that begin a new pass.
+//
+// A later pass over the input repeats each replay. The order of the log decides that a record
+// misses its row, so the original would miss it again. The price is that a reset does not undo a
+// risky replay, and that other branches get the record in the replay's place too, where their
+// windows may have closed.
 package replayed
 
 import (

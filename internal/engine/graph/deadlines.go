@@ -7,6 +7,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
+// Disorder fires the alert only for an input with a Deadline, because an alert that right services
+// get is soon ignored. Package readers watches whether a record has met a later use of its key.
+
 // Deadline is a node whose results can change, without any drop, if a record of an input comes
 // late. Counts without a TTL have none, because order does not matter to them. Nor does the end of
 // a fixed window make one, because what is too late for it is dropped.

@@ -8,6 +8,9 @@ import (
 
 // This file says which OrderExceptions are Mistakes, and what to write instead. Package
 // internal/testing/lostorder runs each shape and each remedy.
+//
+// Cycles are not sorted, because each record would wait for the round trip of the one before. Build
+// adds no Repartition by itself, since that needs a serde and a stable name.
 
 // IsTimed reports whether a node compares the time of a record with a clock or a table that other
 // records move: a join with the current rows of a table, a TTL of an aggregate, keyed timers, or a

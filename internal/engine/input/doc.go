@@ -34,4 +34,9 @@
 //	promise.go, quiet.go, disorder.go what its turn says of other inputs; idle ones; late records
 //	deadlines.go                      which late records can have changed a result
 //	halt.go                           where a pause stops
+//
+// Where sources meet in a clock without a limit, a record waits until a fresh end offset confirms
+// that the other partition is empty. Timers, patterns and lateness then see the same order as in a
+// backlog and in tests. That costs a request, and a partition without a leader stops the task,
+// unless MaxIdle is -1.
 package input

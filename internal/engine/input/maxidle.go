@@ -20,6 +20,9 @@ import (
 //	2.1 s  the wait for the quiet prices is over; the next survey gives the permit
 //
 // Without ordering, the wait belongs to the empty queue: see queue.idleSince.
+//
+// A wait at each source could not end early, and would delay branches that need no order. A wait by
+// event time would not cover imports.
 
 // MostWaitAtRest is the longest wait that a pause sits out, in ms. It must hold within seconds,
 // even if MaxIdle is an hour. A task that rests without Halt.KeepsWaits waits no longer for sources

@@ -6,6 +6,10 @@ import (
 )
 
 // This file decides what becomes of a record whose time is missing, or is dated ahead.
+//
+// A missing time is estimated from the log, because a replay must agree. A future date is replaced
+// only where no operator uses it, or next week's price would hold at once. reconcile and backfill
+// cannot match output events by a replaced time.
 
 // withoutTime takes the current record if it has no event time. ok is false if it was dropped.
 func (t *Set) withoutTime(i int, r *input.Record) (e input.EventTime, ok bool) {

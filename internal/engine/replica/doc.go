@@ -17,6 +17,10 @@
 // written. If the changelog was deleted or has lost records, the local stores may be the last copy.
 // They are set aside instead. trust.go has all reasons.
 //
+// Without topic ids, a disk is trusted, so reset and savepoint restore say to delete it. A reset
+// deletes the offsets with their marks, and a new changelog soon grows beyond an old checkpoint.
+// Distrust would cost a restore at each start.
+//
 // # Restores and checkpoints
 //
 // A restore reads each changelog from the position in the last checkpoint. An empty disk is filled

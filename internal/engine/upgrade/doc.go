@@ -11,6 +11,20 @@
 //
 // If the application must not continue, the error says how to repair the state.
 //
+// # The steps of a start
+//
+//  1. CountPartitions compares the partition counts of the inputs with those of the state. The
+//     instance creates the missing internal topics.
+//  2. Compare compares all committed offsets with the topology. Before it gives up, the instance
+//     looks again with stable offsets. plan and topologytest call the same function.
+//  3. The instance joins the group, and each task compares its own stable offsets.
+//  4. Starts gives the task the clocks and bookmarks of former inputs. After the restore, it gives
+//     the first offset of each input, and the facts to commit with it. Savepoints, dual runs and
+//     recomputations ask it too.
+//  5. A task with a new offset or a new store commits before it takes a record.
+//
+// If a rule would have to guess, store the fact.
+//
 // # Rules
 //
 // A start compares all committed offsets with the topology. Each task compares its own offsets

@@ -1,5 +1,10 @@
 // Package correction sets and erases the entries of a key through the task that owns them, and
 // keeps a journal of this in the control topic.
+//
+// The journal follows the state, into savepoints and restored applications. Otherwise a new name or
+// another cluster would forget the erasures, and the next backfill would bring their keys back. A
+// restore runs no operator, so it refuses a savepoint from before an erasure, unless leaving rows
+// out equals the erasure.
 package correction
 
 import (

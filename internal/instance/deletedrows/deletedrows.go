@@ -1,6 +1,10 @@
 // Package deletedrows finds the rows of tables whose tombstones compaction has removed before a
 // task read them. A topic that is only compacted keeps a record of each key that is not deleted.
 // So these are the keys that a table's changelog has, and its topic lacks.
+//
+// Their tombstones are made up for at the source, so they take the way of real ones, also through a
+// sorting topic. The changelog has the table's keys, whichever task owns it. The rows go only after
+// the backlog.
 package deletedrows
 
 import (

@@ -1,6 +1,9 @@
 // Package keysample reads some keys of an application's inputs, to learn how their producers
 // partition them. Queries and Send follow the result. A start, a running instance and plan refuse
 // inputs whose keys are proven not to meet. A sample that fails or proves nothing refuses nothing.
+//
+// kolk does not repartition by itself: topics are often empty at a first start, and stored rows
+// cannot move later. So topics that fill later give wrong results until a sample has the proof.
 package keysample
 
 import (

@@ -7,6 +7,10 @@
 // default one grows while the worker has a backlog and nobody expects a result soon, because a
 // worker stands still during a commit. See Pacer.Adapt, and Backlog for what counts as one.
 //
+// Processing during a commit would need two generations of dirty state, clocks and output. A longer
+// interval blocks readers for up to a second instead. So a worker that also has a live task or a
+// watcher keeps the short one, and the balancer moves live tasks away.
+//
 // # When a worker fetches
 //
 // Nobody sees a result before its commit, and in light traffic a fetch for each record costs more

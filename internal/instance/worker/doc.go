@@ -33,6 +33,21 @@
 // Package pace extends the default interval in a backlog, and lets the worker sleep between two
 // commits in light traffic. Under a quota, the worker waits between transactions: see quota.go.
 //
+// # The steps of a restore
+//
+//  1. Read the stable input offsets. Wait for a transaction that holds them, and end it if its
+//     owner is dead.
+//  2. Open the local stores, and undo an unfinished checkpoint: see package replica. With copies
+//     from a peer, fill empty stores and begin again.
+//  3. Read the high watermark of each changelog. The last stable offset could be too low.
+//  4. Read the committed records from the checkpoint's position up to there.
+//  5. Wait while a changelog has a transaction's record beyond the position in the offsets, since
+//     the coordinator's response is old. Start over if the offsets have changed.
+//  6. Call the Init of processors, which may read and write the stores.
+//
+// The order matters. Meanwhile the instance ends the open transactions of processes that have left
+// the group. One that has only output holds up no task, but it blocks readers.
+//
 // # Round trips
 //
 // Under transaction.version 2 a commit needs three sequential round trips: Produce, TxnOffsetCommit

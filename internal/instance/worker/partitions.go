@@ -8,6 +8,9 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 )
 
+// A transaction has only the changelogs that it needs, because each partition costs the brokers a
+// marker. A changelog stays until its leader has confirmed the last one.
+
 // busyAfter is how many commits in a row must write a changelog before the next one is expected to.
 const busyAfter = 4
 

@@ -12,6 +12,8 @@ import (
 // A broker enforces a quota by muting a connection after a response, often for several seconds. A
 // transaction that waits for a few such pauses times out. So a throttled worker commits what it
 // has, and waits between two transactions.
+//
+// A quota shows only after a burst, so the first large commit of state can still time out.
 
 const (
 	// quotaLasts is how long after the last throttle a worker expects the next. Brokers measure a rate

@@ -29,7 +29,9 @@ func pages(t *testing.T) []string {
 		t.Fatalf("%d pages, %v", len(docs), err)
 	}
 	return append(docs, "README.md", "DESIGN.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md",
-		"examples/README.md", "internal/stored-formats.md", "internal/savepoint-format.md")
+		"examples/README.md", "internal/stored-formats.md", "internal/savepoint-format.md",
+		"internal/testing/README.md", "internal/testing/lint/README.md", "internal/testing/simulator/README.md",
+		"integration/README.md", "integration/drills/README.md")
 }
 
 // unindented returns a text without tabs at the beginnings of its lines.

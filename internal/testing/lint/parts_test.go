@@ -14,8 +14,9 @@ import (
 	"testing"
 )
 
-// The rules for the packages in "The parts of a task" of DESIGN.md. Those for the engine that holds
-// the parts are in partsengine_test.go, and those within package clocks in partsclocks_test.go.
+// The rules for the packages in "The parts of a task" of package engine. Those for the engine that
+// holds the parts are in partsengine_test.go, and those within package clocks in
+// partsclocks_test.go.
 
 const engineDir = "internal/engine"
 

@@ -33,7 +33,7 @@ var goVersion = regexp.MustCompile(`\b(?:Go |go|golang:)(1\.\d+(?:\.\d+)?)`)
 
 func TestPagesNameTheTestedGo(t *testing.T) {
 	want := testedGo(t)
-	for _, file := range []string{"README.md", "CONTRIBUTING.md", "docs/requirements.md", "docs/tutorial.md",
+	for _, file := range []string{"README.md", "internal/testing/README.md", "docs/requirements.md", "docs/tutorial.md",
 		"deploy/Dockerfile"} {
 		found := goVersion.FindAllStringSubmatch(read(t, file), -1)
 		if found == nil {

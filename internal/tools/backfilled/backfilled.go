@@ -7,6 +7,9 @@
 //
 // A stamp may have no note: 0.5.0 writes none, and a restore under another name brings none along.
 // Notes outlive a reset, because a restore can bring their stamps back.
+//
+// The stamp alone cannot say whether a dead letter was counted, or failed again. Holding back both
+// would refuse right replays.
 package backfilled
 
 import (

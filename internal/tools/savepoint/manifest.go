@@ -8,6 +8,9 @@
 //
 // A restore does not fit into one transaction. So it joins the group alone, commits locks that
 // every start refuses, writes the rows, and commits the true offsets.
+//
+// With --replace, one member of the group resets and restores. The restore's lock replaces the
+// reset's, so no start comes in between, and a second attempt resets what it finds.
 package savepoint
 
 import (
