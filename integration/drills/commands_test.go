@@ -210,7 +210,10 @@ func (p *process) output() string {
 func (d *drill) spawn(role admin.Role, line string) *process {
 	words := append([]string{d.programs[d.serviceDir()]}, d.flags...)
 	if d.id != devicesID {
-		words = append(words, "--prefix="+d.prefix, "--database="+d.database())
+		words = append(words, "--prefix="+d.prefix)
+	}
+	if d.id != devicesID && d.id != repairID {
+		words = append(words, "--database="+d.database())
 	}
 	if d.serviceDir() == "shop" {
 		words = append(words, "--risks="+d.service.url, fmt.Sprint("--refunds=", d.build.hasRefunds),

@@ -49,10 +49,11 @@ var tasks = []task{
 	{"reset", "reset beside a neighbour", 3, reset},
 	{storyID, "change a service under traffic", 7, longStory},
 	{devicesID, "keep the example with device data right", 0, deviceUpkeep}, // takes no command from docs/
+	{repairID, "repair a wrong function", 5, repairWrongFunction},
 }
 
 // writingTasks together have all verbs that write.
-const writingTasks = "c,g,h,j,l,n,reset"
+const writingTasks = "c,g,h,j,l,n,reset,repair"
 
 // site is what all drills share.
 type site struct {
@@ -83,6 +84,8 @@ func (t task) serviceDir() string {
 		return "meter"
 	case devicesID:
 		return devicesDir
+	case repairID:
+		return "delivery"
 	}
 	return "shop"
 }
@@ -116,7 +119,7 @@ func choose(t *testing.T) (chosen []task) {
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		i := slices.IndexFunc(tasks, func(t task) bool { return t.id == id })
 		if i < 0 {
-			t.Fatalf("there is no drill %q; give letters from a to n, reset, story or devices", id)
+			t.Fatalf("there is no drill %q; give letters from a to n, reset, story, devices or repair", id)
 		}
 		chosen = append(chosen, tasks[i])
 	}
