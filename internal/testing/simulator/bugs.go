@@ -381,7 +381,7 @@ func (p *repair) followUp() error {
 
 // differingLine is a row of reconcile's table: the name, and the counts of missing and different
 // rows.
-var differingLine = regexp.MustCompile(`(?m)^(?:store|topic) (\S+) +different +\d+ +(\d+) +\d+ +(\d+) `)
+var differingLine = regexp.MustCompile(`(?m)^(?:store|topic) (\S+) +(?:different|cannot tell) +\d+ +(\d+) +\d+ +(\d+) `)
 
 // reconcile may find only the events of the wrong function, which no repair takes back.
 func (p *repair) reconcile(start string) error {
@@ -398,7 +398,7 @@ func (p *repair) reconcile(start string) error {
 	switch {
 	case c.code == 0, c.code == verbs.CannotTell && !p.Case.IsWatched():
 		return nil
-	case c.isDifferent() && len(lines) > 0 && !slices.ContainsFunc(lines, isUnexplained):
+	case (c.isDifferent() || c.code == verbs.CannotTell) && len(lines) > 0 && !slices.ContainsFunc(lines, isUnexplained):
 		return nil
 	}
 	return fmt.Errorf("after the repair, %w\n%s", c.err(), c.text)

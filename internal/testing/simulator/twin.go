@@ -273,17 +273,18 @@ func (s *run) rowsOf(d *state.Decl, records []*kgo.Record) map[string]int {
 		if r.Value == nil && d.Layout.Form != state.ByVersion || s.mayHaveExpired(d, r) {
 			continue
 		}
-		key, value := withoutOrigin(d.Layout, r.Key, r.Value)
+		key, value := withoutOrigin(d, r.Key, r.Value)
 		rows[fmt.Sprintf("%q=%x@%d in partition %d", key, value, at.time, at.partition)]++
 	}
 	return rows
 }
 
 // withoutOrigin removes running numbers from a row, and the topic and offset of its record.
-func withoutOrigin(l state.Layout, name, row []byte) (key, value []byte) {
+func withoutOrigin(d *state.Decl, name, row []byte) (key, value []byte) {
 	const number = 4
+	l := d.Layout
 	switch {
-	case l.IsByID:
+	case l.IsByID, strings.HasSuffix(d.Name, "-tracked-rows"): // their values are offsets
 		return name, nil
 	case l.IsAppended:
 		return name[:len(name)-number], row
