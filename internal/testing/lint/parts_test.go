@@ -34,7 +34,7 @@ var taskParts = []taskPart{
 	{"input", "Queues", ""},
 	{"current", "Record", "Config.TopicID Config.Drain Config.Origin"},
 	{"global", "Readers", "Config.Context Config.Now"},
-	{"carried", "Facts", "Config.TopicID"},
+	{"carried", "Facts", "Config.TopicID Config.Reading"},
 	{"drops", "Counters", `Config.Wall Config.Partitions Config.Emit Config.Lateness
 		Config.Dropped Config.Missed Config.DeadLettered`},
 	{"stores", "Set", "Config.Context Config.Disk Config.Memory Config.Now Config.StreamTime"},
