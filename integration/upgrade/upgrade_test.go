@@ -95,7 +95,11 @@ func rollingCases() []upgradeCase {
 		{"one-group-with-tables", everystate.TablesOnly, false, (*run).oneGroup},
 		{"rollback-with-tables", everystate.TablesOnly, false, (*run).rollBack},
 		{"second-upgrade-with-tables", everystate.TablesOnly, false, (*run).upgradeAgain},
-		{"one-group-with-Ordered", everystate.TradesOnly, false, (*run).oneGroup},
+		// The release's Ordered gives windows another grace period, so it shares no tasks with main.
+		{"one-group-with-NewStrict", everystate.TradesOnly, false, func(r *run, old, main string) {
+			r.parts = append(r.parts, "--strict")
+			r.oneGroup(old, main)
+		}},
 		{"rollback-with-Ordered", everystate.TradesOnly, false, (*run).rollBack},
 		{"deploy-at-cursor", everystate.TradesOnly, false, func(r *run, old, main string) {
 			r.handOverTrades(everystate.AtCursor, old, main)
