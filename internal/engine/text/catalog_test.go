@@ -29,6 +29,9 @@ func TestEveryTopicAndStoreOfARelease(t *testing.T) {
 	c := text.New(t.Context(), graph.GraphOf(top), "app")
 	kinds := map[string]bool{}
 	for _, s := range c.Stores() {
+		if s.Decl.Layout.HasContributions { // that release has no such store
+			continue
+		}
 		for _, p := range recording.Topics[s.Changelog].Partitions {
 			for _, r := range p.Records {
 				row, err := s.Row(r.Key, r.Value, r.Time)

@@ -186,15 +186,16 @@ func TestWrongResultIsInTheOffsetsThatPassItsRecord(t *testing.T) {
 }
 
 func TestNoticeOfANegativeCountEndsAndOutlastsADeploy(t *testing.T) {
-	version := 1
+	prefix := "old "
 	byStatus := func(b *topology.Builder) {
-		b.Table("tickets", topic("in"), store.FiniteKeys(100)).
-			GroupBy(func(id, status string) (string, string) { return status, id }).
-			Count("by-status", store.FiniteKeys(100), store.Version(version))
+		b.Stream(topic("in")).GroupByKey().Windowed(window.Tumbling(24*time.Hour)).
+			Reduce("tickets", func(_, status string) string { return status }).
+			GroupBy(func(id window.Key[string], status string) (string, string) { return prefix + status, id.Key }).
+			Count("by-status", store.FiniteKeys(100))
 	}
 	inShop(t, byStatus, func(s *shop) {
 		s.process(s.Config("shop"), "a=open", "b=open", "c=open")
-		version++ // so the next build subtracts rows from a group that never had them
+		prefix = "new " // so the next build subtracts rows from a group that never had them
 		r := s.start()
 		s.feed("d=open", "a=closed", "b=closed")
 		s.Wait(4 * time.Minute)

@@ -76,8 +76,8 @@ func TestRepairKeepsTheWindowsThatRetentionHasCut(t *testing.T) {
 			w.exits(0, "backfill "+line+flag, "Kept: windows of hours that begin before", "Kept: results in app.finals",
 				"or has with another value",
 				"reconcile --store hours --store periods --store top --topic app.finals --topic app.table --show 0")
-			w.exits(verbs.Negative, "reconcile --store hours --store periods --store top --topic app.finals "+
-				"--topic app.table --show 0")
+			w.exits(verbs.CannotTell, "reconcile --store hours --store periods --store top --topic app.finals "+
+				"--topic app.table --show 0", "order of records that is not promised", "124 248")
 			w.exits(0, execute+line+flag, "Results in app.finals that were kept", "Rows of periods that were kept")
 			w.equalsTwin(".finals", ".table", "-periods-changelog", "-top-changelog")
 			w.continuesLikeTwin()

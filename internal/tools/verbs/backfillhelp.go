@@ -46,7 +46,7 @@ Missing history:
   --start a savepoint that covers the gap. A dry run reads too little to find all of these, and says
   "Not checked yet". --execute checks them before it replaces anything.
 
-  If a compacted input has gaps in its offsets, a ToTable behind a filter keeps the rows that the
+  If a compacted input has gaps in its offsets, a ToTable after a filter keeps the rows that the
   recomputation lacks. The command refuses if keys change before it, or if past updates matter, as
   for Changes. It also refuses for sessions with MaxLength whose key has not paused since the cut.
 
