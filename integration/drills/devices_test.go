@@ -147,7 +147,7 @@ func (u *upkeep) save(dir string) {
 // addAggregate counts the alerts that the processor sends.
 func (u *upkeep) addAggregate() {
 	// The pause lets the batch know which alerts are older than the savepoint.
-	const resume = `To go on: (shop resume.*)`
+	const resume = `To continue: (shop resume.*)`
 	paused := u.command(0, "shop pause --execute").says(resume)
 	u.beforeSunday = u.received(u.records("silent-meters"))
 	u.save("sunday")

@@ -228,11 +228,11 @@ func (d *devRun) ended(s dev.Summary) {
 		out.Note("Node %s %s", aliases.Label(p.Node), p.WaitsFor())
 	}
 	if !d.End && slices.ContainsFunc(pending, overview.Pending.EndsWithInput) {
-		out.Note("With --end, event time would advance until the last windows and time-outs are sent.")
+		out.Note("With --end, event time would advance until the last windows and timeouts are sent.")
 	}
 	if d.Serve {
 		out.Note("The service runs until Ctrl-C.")
 	} else {
-		out.Note("With --serve, the service and its page would keep running.")
+		out.Note("With --serve, the service and its web UI would keep running.")
 	}
 }

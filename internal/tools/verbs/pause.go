@@ -123,7 +123,7 @@ func (e *Env) pause(ctx context.Context, t *Target, c *pause.Client, r pause.Req
 		} else if h.IsStopped {
 			e.Out.Say("No instance ran. Brokers delete the offsets of an empty group, by default after 7 days.")
 		}
-		e.Out.Say("%s is paused, also after restarts. To go on: %s", t.Application, e.Command("resume", "--execute"))
+		e.Out.Say("%s is paused, also after restarts. To continue: %s", t.Application, e.Command("resume", "--execute"))
 		return nil
 	})
 }

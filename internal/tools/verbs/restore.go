@@ -233,7 +233,7 @@ func (e *Env) showRestore(p *savepoint.Plan) {
 	for _, in := range p.Positions {
 		if in.Offsets != nil {
 			table.Row(in.Topic, counts(in.Was, in.Partitions),
-				fmt.Sprintf("go on at offsets %s, %d before the end", offsetList(in.Offsets), in.Unread))
+				fmt.Sprintf("resume at offsets %s, %d before the end", offsetList(in.Offsets), in.Unread))
 		}
 	}
 	for _, f := range p.Fills {

@@ -133,6 +133,6 @@ func (e *Env) sayKeptOpen(r batch.Result) {
 	}
 	e.Out.Say("The input is processed%s, and the results that are due are committed.", extent)
 	if !r.EventTime.IsZero() {
-		e.Out.Say("Windows and time-outs that later records may change stay open for the next run.")
+		e.Out.Say("Windows and timeouts that later records may change stay open for the next run.")
 	}
 }
