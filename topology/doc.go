@@ -4,7 +4,7 @@
 //	orders := topology.JSONTopic[Order]("orders")
 //	perCustomer := topology.NewTopic("orders-per-customer", serde.String(), serde.Int64())
 //
-//	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
+//	b := topology.New()
 //	b.Stream(orders).
 //		GroupBy(func(_ string, o Order) string { return o.Customer }).
 //		Count("order-counts", store.FiniteKeys(100_000)).

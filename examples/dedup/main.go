@@ -34,7 +34,7 @@ var (
 )
 
 func dedup() (*topology.Topology, error) {
-	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
+	b := topology.New()
 	b.Stream(payments).
 		Deduplicate("payment-ids", 24*time.Hour, func(_ string, p payment) string { return p.ID }).
 		To(once)

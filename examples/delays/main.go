@@ -74,7 +74,7 @@ func departed(_ string, f data.Flight) time.Time {
 }
 
 func delays() (*topology.Topology, error) {
-	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
+	b := topology.New()
 	departures := b.Stream(flights).
 		Filter(func(origin string, _ data.Flight) bool { return onPacificTime[origin] }).
 		GroupByKey(topology.AnyOrder())

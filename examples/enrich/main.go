@@ -13,8 +13,6 @@
 package main
 
 import (
-	"time"
-
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/serde"
@@ -35,7 +33,7 @@ var (
 )
 
 func enrich() (*topology.Topology, error) {
-	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
+	b := topology.New()
 	known := b.Table("profiles", profiles, store.FiniteKeys(200_000))
 	b.Stream(clicks).
 		SelectKey(func(_ string, c click) string { return c.User }).

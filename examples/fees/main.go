@@ -58,7 +58,7 @@ func bill(f data.Flight, x fee) charge {
 }
 
 func charging() (*topology.Topology, error) {
-	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
+	b := topology.New()
 	list := b.VersionedTable("fees", fees, store.FiniteKeys(4000), month)
 	b.Stream(flights).
 		JoinAsOf(list, bill, topology.WaitFor("flights-waiting", 3*time.Hour)).

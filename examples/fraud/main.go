@@ -67,7 +67,7 @@ func fraud() (*topology.Topology, error) {
 		ThenNot("confirmation", cardEvent.confirmation).
 		Within(10 * time.Minute)
 
-	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
+	b := topology.New()
 	cards := b.Stream(events)
 	tested := cards.Sequence("card-tests", cardTest, about("tested with small payments"))
 	open := cards.Sequence("unconfirmed", unconfirmed, about("not confirmed"))

@@ -71,7 +71,7 @@ func (w *watch) look(now time.Time) error {
 }
 
 func lowlevel() (*topology.Topology, error) {
-	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
+	b := topology.New()
 	watched := b.Stream(beats).Process("watch", func() *watch { return new(watch) }, lastSeen)
 	watched.To(quiet)
 	watched.Output(high).To(loads)

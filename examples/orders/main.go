@@ -35,7 +35,7 @@ var (
 )
 
 func withCustomers() (*topology.Topology, error) {
-	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
+	b := topology.New()
 	table := b.Table("customers", customers, store.FiniteKeys(100_000))
 	b.Stream(orders).
 		SelectKey(func(_ string, o order) string { return o.Customer }).

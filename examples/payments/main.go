@@ -59,7 +59,7 @@ func settle(o order, p *payment) status {
 
 func unpaid() (*topology.Topology, error) {
 	halfAnHour := window.Following(30 * time.Minute)
-	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
+	b := topology.New()
 	b.Stream(orders).LeftJoin("paid-orders", b.Stream(payments), halfAnHour, settle).To(statuses)
 	return b.Build()
 }

@@ -58,7 +58,7 @@ func newTopics(reg *registry.Registry) topics {
 }
 
 func invoices(t topics) (*topology.Topology, error) {
-	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
+	b := topology.New()
 	customers := b.Table("customers", t.customers, store.FiniteKeys(1_000_000))
 	b.Stream(t.orders).
 		JoinTable(customers, func(o order, c *crm.Customer) invoice {

@@ -72,7 +72,7 @@ func add(sum, cents int64) int64 { return sum + cents }
 
 // shop returns the topology, and the store with the total of each customer.
 func shop() (*topology.Topology, store.KeyValueHandle[string, int64], error) {
-	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
+	b := topology.New()
 	placed := b.Stream(orders)
 	placed.
 		LeftJoin("paid-orders", b.Stream(payments), window.Following(30*time.Minute), open).

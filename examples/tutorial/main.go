@@ -25,7 +25,7 @@ var (
 )
 
 func build() (*topology.Topology, error) {
-	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
+	b := topology.New()
 	b.DefaultJSON()
 	byShop := b.Stream(orders).
 		Deduplicate("seen", 24*time.Hour, func(id string, _ order) string { return id }).

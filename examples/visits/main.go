@@ -49,7 +49,7 @@ func merge(_ string, earlier, later visit) visit {
 }
 
 func sessions() (*topology.Topology, error) {
-	b := topology.NewStrict(2 * time.Second) // the longest time from an event until it is in Kafka
+	b := topology.New()
 	b.Stream(clicks).
 		GroupByKey(topology.AnyOrder()).
 		Sessions(pauses).
