@@ -88,6 +88,10 @@ func (t *topicSpec) describe(name string, key, value any) bool {
 // the record is dropped instead. For a table, return the time at which the row changed, and never a
 // date in the future.
 //
+// After a pause of the partition, the estimate is the time of the next record if that is earlier,
+// as in the backlog of a producer that was down. If that record has not reached kolk yet, the
+// estimate can make the backlog late, and reprocessing gives another time.
+//
 // If an operator depends on the order of the topic, Build sorts its records by this time: see
 // NewStrict and InLogOrder.
 //
@@ -110,6 +114,10 @@ func (t Topic[K, V]) TimedBy(f func(K, V) time.Time) Topic[K, V] {
 // TimedByTimestamp declares that producers put the event time into the Kafka timestamp. kolk then
 // sorts the topic as it does with TimedBy, which this replaces. Without either, the timestamp is
 // still a record's time, but each partition is taken in Kafka's order.
+//
+// A topic with LogAppendTime replaces the timestamps of its records. If the topology writes such a
+// topic and reads it again, kolk carries the event time in the header kolk.event-time. Other
+// producers, kolk.App.Send included, must put it into the value.
 //
 //go:noinline
 func (t Topic[K, V]) TimedByTimestamp() Topic[K, V] {

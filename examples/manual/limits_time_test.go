@@ -89,7 +89,8 @@ func limitsJoinPrices(b *topology.Builder) {
 		To(topology.JSONTopic[int]("bills"))
 }
 
-func TestLimitCompactionRemovesThePriceOfAnOrder(t *testing.T) {
+// "Processing old records" in docs/event-time.md describes this case.
+func TestOrderNeedsThePriceThatCompactionRemoves(t *testing.T) {
 	for isCompacted, want := range map[bool]int{true: 200, false: 250} {
 		d := limitsDriver(t, limitsJoinPrices, topologytest.RandomSpeeds(1))
 		limitsPriceRises(d, isCompacted)

@@ -115,21 +115,21 @@ var (
 // Records.
 var (
 	// An operator loses more than 1 % of its recent records, or a left join finds hardly any match.
-	// With `NewStrict`, one record that is `late`, `expired` or `ahead` is enough, unless the
-	// operator has an `OnDrop` for it. So is one whose time was estimated, although that is not
-	// dropped. Otherwise it takes at least ten records. The notice ends five minutes after the last
-	// drop, or when the share has fallen to 0.5 %. The records are still missing from the results, and
+	// One record that is `late`, `expired` or `ahead` is enough, except with an `OnDrop` for it or
+	// with `NewUnordered`. So is one whose time was estimated, although that is not dropped.
+	// Otherwise it takes at least ten records. The notice ends five minutes after the last drop, or
+	// when the share has fallen to 0.5 %. The records are still missing from the results, and
 	// `status` shows their total for a week. A batch job does not fail for records that an `OnDrop`
 	// accepts, or that only find no match.
 	// Subject: `operator totals (main.go:31), reason late`
 	// See: errors.md#dropped-records
 	Dropped = defineWrong("dropped", Warning)
-	// The operator was idle, so kolk advanced its event time. An older record then arrived, and was
-	// dropped. Raise the grace period (allowed lateness) or `MaxIdle`. One record is enough for
-	// this notice, unless an `OnDrop` accepts it. Many give `dropped` instead. With `NewUnordered`,
-	// it can happen to rare records that are much older than the others, such as refunds among
-	// sales. Afterwards kolk keeps that distance. Subject: `late records of operator totals
-	// (main.go:31)` See: event-time.md
+	// Only with `NewUnordered`: the operator was idle, so kolk advanced its event time. An older
+	// record, such as a refund among sales, then arrived and was dropped. Afterwards kolk keeps that
+	// distance. Raise the grace period (allowed lateness) or `MaxIdle`. One record is enough for
+	// this notice, unless an `OnDrop` accepts it. Many give `dropped` instead.
+	// Subject: `late records of operator totals (main.go:31)`
+	// See: event-time.md
 	LateAfterNudge = defineWrong("late-after-nudge", Warning)
 	// More than 1 % of the recent records of an operator fail, and the policy is `Skip` or
 	// `DeadLetter`.
@@ -328,8 +328,8 @@ var (
 	// `processed records of repartition topics`
 	Retention = define("retention", Warning)
 	// The brokers ignore `min.compaction.lag.ms`, so a restored versioned store may lack old versions.
-	// Or, with `NewStrict`, compaction can remove rows of a joined table that old records need; if
-	// it does, `data-loss` follows. Every start has the notice.
+	// Or, except with `NewUnordered`, compaction can remove rows of a joined table that old records
+	// need; if it does, `data-loss` follows. Every start has the notice.
 	// Subject: `compaction of <topic>`
 	// See: requirements.md#hosted-and-kafka-compatible-brokers
 	LostVersions = defineRisk("lost-versions", Info)
