@@ -2,6 +2,7 @@ package input
 
 import (
 	"hash/maphash"
+	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/order"
 )
@@ -25,8 +26,23 @@ type overtakers struct {
 	offsets map[rowID]int64
 	sweepAt int     // the size at which those are removed that have nothing left to replace
 	firsts  []int64 // by writer, during a sweep
-	// tombstones has the offset of the last one of each key, while it waits.
-	tombstones map[rowID]int64
+	// tombstones has the offsets of those that wait.
+	tombstones map[rowID]waiting
+}
+
+// waiting has some offsets in ascending order. The first needs no allocation.
+type waiting struct {
+	first int64
+	rest  []int64
+}
+
+// hasBetween reports whether an offset is after one and before another.
+func (w waiting) hasBetween(after, before int64) bool {
+	if w.first > after {
+		return w.first < before
+	}
+	i, _ := slices.BinarySearch(w.rest, after+1)
+	return i < len(w.rest) && w.rest[i] < before
 }
 
 // rowID stands for a key in one partition of the user's topic. A hash needs no allocation, and 128
@@ -51,18 +67,39 @@ func (x *overtakers) noteWaiting(s *order.Stamp, r *Record) {
 		return
 	}
 	if x.tombstones == nil {
-		x.tombstones = make(map[rowID]int64)
+		x.tombstones = make(map[rowID]waiting)
 	}
-	x.tombstones[rowOf(r.Key, s.Writer)] = r.Offset
+	id := rowOf(r.Key, s.Writer)
+	w, hasEarlier := x.tombstones[id]
+	if hasEarlier {
+		w.rest = append(w.rest, r.Offset)
+	} else {
+		w.first = r.Offset
+	}
+	x.tombstones[id] = w
+}
+
+// noteLeaving is called for a record that leaves the queue.
+func (x *overtakers) noteLeaving(s *order.Stamp, r *Record) {
+	if r.Value != nil || len(x.tombstones) == 0 {
+		return
+	}
+	id := rowOf(r.Key, s.Writer)
+	w, isWaiting := x.tombstones[id]
+	switch {
+	case !isWaiting:
+	case w.first != r.Offset:
+		w.rest = slices.DeleteFunc(w.rest, func(offset int64) bool { return offset == r.Offset })
+		x.tombstones[id] = w
+	case len(w.rest) == 0:
+		delete(x.tombstones, id)
+	default:
+		x.tombstones[id] = waiting{w.rest[0], w.rest[1:]}
+	}
 }
 
 // noteDone is called for a record that is done, while the queue has all earlier ones that are not.
 func (x *overtakers) noteDone(q *order.Queue, s *order.Stamp, r *Record) {
-	if r.Value == nil && len(x.tombstones) > 0 {
-		if id := rowOf(r.Key, s.Writer); x.tombstones[id] == r.Offset {
-			delete(x.tombstones, id)
-		}
-	}
 	if s.Flags&order.Unsorted == 0 || r.Key == nil || q.Len() == 0 || r.Offset <= q.First() {
 		return
 	}
@@ -123,9 +160,15 @@ func (qs *Queues) TombstoneTurn(input int) (isBefore, isAfter bool) {
 	}
 	e, _ := q.sorted.Head()
 	id := rowOf(r.Key, e.Writer)
-	offset, isWaiting := x.tombstones[id]
-	isOvertaken := x.offsets[id] > offset
-	return isWaiting && r.Offset > offset && !isOvertaken, isWaiting && r.Offset < offset && isOvertaken
+	w, isWaiting := x.tombstones[id]
+	if !isWaiting {
+		return false, false
+	}
+	passed, isOvertaken := x.offsets[id]
+	if !isOvertaken {
+		passed = -1
+	}
+	return w.hasBetween(passed, r.Offset), w.hasBetween(r.Offset, passed)
 }
 
 func (x *overtakers) hasPassed(s *order.Stamp, r *Record) bool {

@@ -81,7 +81,11 @@ func (qs *Queues) addSorted(q *queue, recs []Record) error {
 func (qs *Queues) popSorted(q *queue) error {
 	if q.in.SkipsOldRows {
 		e, _ := q.sorted.Head()
-		q.overtakers.noteDone(q.sorted, &e.Stamp, &q.recs[q.head])
+		q.overtakers.noteLeaving(&e.Stamp, &q.recs[q.head])
+		// A record that is dropped before it is decoded must not replace the rows that it has overtaken.
+		if q.known {
+			q.overtakers.noteDone(q.sorted, &e.Stamp, &q.recs[q.head])
+		}
 	}
 	if err := q.sorted.Pop(); err != nil {
 		qs.failed = err

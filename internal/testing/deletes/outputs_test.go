@@ -3,6 +3,7 @@
 package deletes_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -123,5 +125,51 @@ func TestFilteredRecordDoesNotSaveADeletedRow(t *testing.T) {
 			row("ann", at("secret", 300)), row("bo", at("rome", 200)), row("bo", at("secret", 100)))
 		w.Wait(time.Minute)
 		equal(t, "output", written(w, "out"), "[ann=oslo bo=bern ann= bo= bo=rome cy=graz cy=]")
+	})
+}
+
+// In a backlog, the later tombstone is in the queue when the earlier one is overtaken.
+func TestLaterTombstoneDoesNotCancelAnOvertakenOne(t *testing.T) {
+	apptest.Run(t, map[string]int32{"users": 1, "out": 1}, func(w *apptest.World) {
+		b := topology.New()
+		s := b.Stream(timedUsers)
+		s.GroupByKey().Reduce("last", many, second) // so the filter comes after the sorting
+		s.FilterValues(func(v string) bool { return !strings.HasPrefix(v, "secret") }).ToTable("rows", many).To(out)
+		at := func(city string, ms time.Duration) string { return dated(city, time.Now().Add(-ms*time.Millisecond)) }
+		w.SendAtOnce(row("ann", at("oslo", 1000)), row("cy", at("graz", 0)), row("ann", ""), row("ann", at("secret", 300)))
+		w.Wait(time.Minute)
+		w.SendAtOnce(row("bo", at("bern", 0)))
+		w.Wait(time.Minute)
+		w.SendAtOnce(row("ann", ""))
+		w.Start(b, w.Config("app")).Ready()
+		w.Wait(time.Minute)
+		equal(t, "output", written(w, "out")[:4], "[ann=oslo ann= cy=graz bo=bern]")
+	})
+}
+
+func TestSkippedRecordDoesNotSaveADeletedRow(t *testing.T) {
+	apptest.Run(t, map[string]int32{"users": 1, "out": 1}, func(w *apptest.World) {
+		b := topology.New()
+		s := b.Stream(timedUsers)
+		s.GroupByKey().Reduce("last", many, second) // so the function comes after the sorting
+		s.MapValues(func(v string) string {
+			if strings.HasPrefix(v, "poison") {
+				panic(v)
+			}
+			return v
+		}).ToTable("rows", many).To(out)
+		at := func(city string, ms time.Duration) string { return dated(city, time.Now().Add(-ms*time.Millisecond)) }
+		first := w.Start(b, w.Config("app"))
+		first.Ready()
+		w.SendAtOnce(row("ann", at("oslo", 1000)), row("cy", at("graz", 0)), row("ann", ""), row("ann", at("poison", 300)))
+		failed, ok := errors.AsType[*kolk.RecordError](first.Failed())
+		if !ok {
+			t.Fatal("the record has not stopped the application")
+		}
+		c := w.Config("app")
+		c.SkipRecords = []string{failed.Skip}
+		w.Start(b, c).Ready()
+		w.Wait(time.Minute)
+		equal(t, "output", written(w, "out"), "[ann=oslo cy=graz ann=]")
 	})
 }
