@@ -24,9 +24,11 @@ type producers struct {
 	byTopic map[string]graph.KeyHash
 }
 
-// remember takes what earlier runs have proven, and the oldest keys of the topics.
+// remember adds what earlier runs have proven, and the oldest keys of the topics.
 func (p *producers) remember(proven []graph.KeyHash, oldest graph.HashFit) {
-	p.proven, p.all = proven, p.all.Plus(oldest)
+	isKnown := func(h graph.KeyHash) bool { return slices.Contains(p.proven, h) }
+	p.proven = append(slices.DeleteFunc(proven, isKnown), p.proven...)
+	p.all = p.all.Plus(oldest)
 }
 
 // add takes a sample. It reports whether the latest proven hash has changed.

@@ -56,7 +56,6 @@ type watched struct {
 	isUnsaved    bool // it lacks the latest proven hash
 	isSuspect    bool // the last sample had keys that the topology does not declare
 	hasSample    bool
-	hasProven    bool // see sample
 	isSentTo     bool // Place was called
 	// positions are those at the start of the instance. Its tasks may process a record before a
 	// sample sees it.
@@ -71,7 +70,7 @@ type watched struct {
 // else move its keys. It must not replace hashes that could not be read.
 func (w *watched) needsSaving() bool {
 	isOnlyJava := len(w.proven) == 1 && w.proven[0] == graph.Java
-	return w.isUnsaved && (w.isSentTo && w.hasProven || !isOnlyJava)
+	return w.isUnsaved && w.isRemembered && (w.isSentTo || !isOnlyJava)
 }
 
 // reading is a sample that is being read. Its other fields are valid once done is closed.
@@ -105,7 +104,8 @@ func (s *Sampler) Hash(topic string) (_ graph.KeyHash, isSure bool) {
 	if !time.Now().Before(w.next) {
 		s.begin(w, 0)
 	}
-	return w.hash(topic)
+	hash, isSure := w.hash(topic)
+	return hash, isSure && w.isRemembered
 }
 
 // Place returns the hash with which to write to an undeclared topic. It fails as Await does.
@@ -331,11 +331,12 @@ func (s *Sampler) begin(w *watched, atLeast int64) *reading {
 		w.positions = found.began
 		if needsPast {
 			w.remember(proven, found.past)
-			w.hasProven = found.hasProven
 		}
+		// After a failed read, the next sample tries again.
+		w.isRemembered = !needsPast || !g.isUndeclared() || found.hasProven
 		isNews := w.add(found.keys)
 		w.isUnsaved = w.isUnsaved || isNews && g.isUndeclared()
-		w.isRemembered, w.hasSample, w.isSuspect = true, true, isSuspect
+		w.hasSample, w.isSuspect = true, isSuspect
 	})
 	return r
 }

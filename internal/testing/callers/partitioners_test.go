@@ -174,6 +174,28 @@ func TestPartitionerIsRememberedWhenRetentionHasEmptiedTheInput(t *testing.T) {
 	})
 }
 
+func TestQueriesFindOldKeysIfTheirPartitionerCannotBeRead(t *testing.T) {
+	inWorld(t, shopTopics, collecting(in), func(w *world) {
+		w.write(python, "in", customers)
+		a := w.start()
+		w.Wait(5 * time.Second)
+		w.OK(a.Stop())
+		ends, err := w.Admin.ListEndOffsets(w.T.Context(), "in")
+		w.OK(err)
+		_, err = w.Admin.DeleteRecords(w.T.Context(), ends.Offsets())
+		w.OK(err)
+		w.SendAtOnce(&kgo.Record{Topic: "app-control-topic", Key: []byte("partitioner/in"), Value: []byte("unreadable")})
+		w.write(producer{"new%d", graph.Sarama.Partition}, "in", customers)
+		a = w.start()
+		for range 2 { // before the first sample, and after it
+			for i := range customers {
+				w.expect(a, "", customer(i), customer(i))
+			}
+			w.Wait(5 * time.Second)
+		}
+	})
+}
+
 func TestInputsThatDoNotMeetAreRefusedBeforeAnyState(t *testing.T) {
 	side := topic("side")
 	jsonIn := topology.NewTopic("in", serde.JSON[string](), serde.String())
