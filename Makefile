@@ -251,11 +251,12 @@ bank:
 plans:
 	go test -count=1 -timeout 60m -run TestHistories -bench Plan ./rebalance -histories 3000
 
-# Pause, resume, dualrun start and cutover, killed at each of their requests and run again.
+# Pause, resume, dualrun start, cutover and backfill --all, killed at each of their requests and run again.
 cutovers:
 	go test -tags scenarios -count=1 -timeout 60m -run '(Cutover|DualRunStart|PauseAndResume)Survive' ./internal/tools/verbs -dualrun.stride 1 \
 		-dualrun.seeds 30
 	go test -tags scenarios -count=1 -timeout 60m -run CutoverSurvives ./internal/testing/rebuilds -dualrun.stride 1
+	go test -tags scenarios -count=1 -timeout 60m -run AllSurvives ./internal/testing/backfills -all.stride 1
 
 # Kafka's own system tests judge kolk while clients are killed: KILLS=4 SEED=1.
 smoke:

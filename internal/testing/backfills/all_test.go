@@ -4,6 +4,7 @@ package backfills
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"maps"
 	"net"
@@ -464,20 +465,24 @@ func (w *world) killedAt(n int, line string) (isKilled bool, text string) {
 	return ctx.Err() != nil, text
 }
 
+var killStride = flag.Int("all.stride", tier.Pick(79, 29), "kill backfill --all and its restore at every nth request")
+
 func TestAllSurvivesAKillAtEachRequest(t *testing.T) {
-	stride := tier.Pick(97, 1)
+	stride, line := *killStride, execute+"--all --save "+t.TempDir()+" --send-past app.finals"
 	inWorld(t, "all", metering, func(w *world) {
 		w.history()
 		for n, isKilled := stride, true; isKilled; n += stride {
-			line := w.all("--send-past app.finals")
 			isKilled, _ = w.killedAt(n, line)
 			before := w.records("app-calls-changelog")
 			w.traffic(2) // the lease expires
 			_, status := w.command(w.T.Context(), "status")
-			sealed, _ := filepath.Glob(filepath.Join(strings.Fields(line)[5], "*", "manifest.sha256"))
-			isPaused, runsOn := strings.Contains(status, "savepoint restore"), len(w.records("app-calls-changelog", before...)) > 0
-			if isPaused == runsOn || isPaused && len(sealed) == 0 {
-				t.Fatalf("after a kill at request %d, it runs on: %v, with the savepoints %v: %s", n, runsOn, sealed, status)
+			_, restore, isPaused := strings.Cut(status, "savepoint restore ")
+			if runsOn := len(w.records("app-calls-changelog", before...)) > 0; isPaused == runsOn {
+				t.Fatalf("after a kill at request %d, it runs on: %v: %s", n, runsOn, status)
+			}
+			if isPaused {
+				_, err := os.Stat(filepath.Join(strings.Fields(restore)[0], "manifest.sha256"))
+				w.OK(err)
 			}
 		}
 		w.repair("--send-past app.finals")
@@ -488,7 +493,7 @@ func TestAllSurvivesAKillAtEachRequest(t *testing.T) {
 }
 
 func TestRestoreOfAllSurvivesAKillAtEachRequest(t *testing.T) {
-	stride := tier.Pick(61, 1)
+	stride := *killStride
 	inWorld(t, "all", groups, func(w *world) {
 		w.begin(true)
 		for n, isKilled := stride, true; isKilled; n += stride {
