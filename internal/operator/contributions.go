@@ -275,10 +275,14 @@ type Follower[K comparable] struct{ Before, After func(*engine.Rec, K) }
 // skips the update of a row that it lacks before and after, although it may have sent the row
 // before a deploy. receive gets the updates of the grouped table.
 func (g *Grouping[K, V, K2, V2]) Follow(receive engine.Receive[K, Change[V]]) Follower[K] {
+	keys := g.Keys
+	if IsExact[K]() {
+		keys = nil
+	}
 	return Follower[K]{
 		Before: func(*engine.Rec, K) { g.hasLast = false },
 		After: func(r *engine.Rec, k K) {
-			if g.hasLast && g.last == k || !g.isInGroup(k) {
+			if g.hasLast && isSameKey(keys, g.last, k) || !g.isInGroup(k) {
 				return
 			}
 			if _, _, exists := g.find(k); !exists {
