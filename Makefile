@@ -231,11 +231,13 @@ sink:
 	@.ci/tools java javac mvn initdb mariadbd pgbouncer cc
 	@cd integration && go test -tags sink -vet=off -count 1 -timeout 1h -v ./sqlsink -rounds $(ROUNDS) -seed $(SEED) $(ARGS)
 
-# reconcile finds planted faults in 3 million records, and a wrong function against PostgreSQL; 200 random topologies.
+# reconcile finds planted faults in 3 million records, and a wrong function against PostgreSQL; 200 random topologies;
+# the history that graph says each pair of operators needs.
 reconcile:
 	@.ci/tools java javac mvn initdb
 	@cd integration && go test -tags cdc -vet=off -count 1 -timeout 1h -v -skip Costs ./reconcile -records 3000000 $(ARGS)
 	go test -tags scenarios -vet=off -count 1 -timeout 1h -run ReconcileRandom ./internal/tools/verbs -topologies 200
+	go test -tags scenarios -vet=off -count 1 -timeout 1h -run CoversWhat ./internal/testing/catalog -pairs
 
 # 500 random bit flips, zeroed pages and cuts in stores that run, were stopped or were killed; 1,000 power losses.
 damage:

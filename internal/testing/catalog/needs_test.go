@@ -3,20 +3,22 @@
 package catalog
 
 import (
+	"flag"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
 )
 
 // These tests ask the engine whether the answers of package graph are true.
 
-// smallCases visits a case for each entry, or in the long tier for each pair of entries.
+var triesAllPairs = flag.Bool("pairs", false, "check the answers of graph for each pair of entries")
+
+// smallCases visits a case for each entry, or with -pairs for each pair of entries.
 func smallCases(visit func(name string, c *Case, top *topology.Topology)) {
 	try := func(name string, choices []choice) {
 		c := &Case{partitions: 1, IsStrict: true}
@@ -32,7 +34,7 @@ func smallCases(visit func(name string, c *Case, top *topology.Topology)) {
 	}
 	seen := make(map[*entry]bool)
 	for _, p := range candidates() {
-		if isNew := !seen[p[0]] || !seen[p[1]]; isNew || tier.Pick(false, true) {
+		if isNew := !seen[p[0]] || !seen[p[1]]; isNew || *triesAllPairs {
 			choices := witness(p)
 			seen[p[0]], seen[p[1]] = seen[p[0]] || choices != nil, seen[p[1]] || choices != nil
 			try(p[0].name+" "+p[1].name, choices)
@@ -88,17 +90,24 @@ func rowsAfter(updates map[string][]string) map[string]string {
 }
 
 // compactionOf returns a test for the records of a topic that a later one of their key replaces. It
-// must see all records of the case, in turn.
+// must see all records of the case, in turn. The newest record stays, or rows would only expire with
+// records that the case does not have.
 func (c *Case) compactionOf(topic string) func(Record) bool {
-	left := make(map[string]int)
+	left, newest := make(map[string]int), int64(0)
 	for _, b := range c.Bursts {
 		for _, r := range b.Records {
-			left[r.Topic+" "+string(r.Key)]++
+			if r.Topic == topic {
+				left[string(r.Key)]++
+				newest = max(newest, r.Time)
+			}
 		}
 	}
 	return func(r Record) bool {
-		left[r.Topic+" "+string(r.Key)]--
-		return r.Topic == topic && left[r.Topic+" "+string(r.Key)] > 0
+		if r.Topic != topic {
+			return false
+		}
+		left[string(r.Key)]--
+		return left[string(r.Key)] > 0 && r.Time != newest
 	}
 }
 
@@ -163,7 +172,7 @@ func TestHistoryNeededCoversWhatCompactionChanges(t *testing.T) {
 		}
 	})
 	for answer := graph.PastGroups; answer <= graph.EachRecord; answer++ {
-		if !isShown[answer] && tier.Pick(answer != graph.LastChosen, true) {
+		if !isShown[answer] && (answer != graph.LastChosen || *triesAllPairs) {
 			t.Errorf("no result differs for which graph says %d", answer)
 		}
 	}
