@@ -25,6 +25,9 @@
 // records. For joins and deduplication, it is the number of records and a checksum that does not
 // depend on their order. Other runs are marked WRONG.
 //
+// In the scenario timed-join, each record must have the row of its event time. Kafka Streams with its
+// defaults and kolk with InLogOrder do not promise that, so their wrong rows are only counted.
+//
 // In the scenario dedup, Input.Records is the number of ids. All ids are kept in one task. Another
 // tenth of the records repeats ids. Event time moves at a tenth of the usual speed. Kafka Streams
 // has no such operator.
@@ -80,13 +83,19 @@ const (
 	Avro        = "avro"
 	Restore     = "restore"
 	Start       = "start"
+	Hop         = "hop"
+
+	TimedSum     = "timed-sum"
+	TimedJoin    = "timed-join"
+	TimedProcess = "timed-process"
 )
 
-var scenarios = []string{Count, Steady, CountCached, Window, Join, StreamJoin, Dedup, Avro, Restore, Start}
+var scenarios = []string{Count, Steady, CountCached, Window, Join, StreamJoin, Dedup, Avro, Restore, Start, Hop,
+	TimedSum, TimedJoin, TimedProcess}
 
 // Options configure a session.
 type Options struct {
-	Contenders []string  // some of Kolk, Streams, Raw, RawChangelog
+	Contenders []string  // some of Kolk and the names beside it
 	With       []string  // further contenders, as name=command
 	Base       string    // if set, kolk at this commit is a further contender
 	Scenarios  []string  // some of the scenarios above
@@ -139,10 +148,11 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 		return nil, err
 	}
 	if o.Base != "" {
-		base, err := BuildBase(ctx, ".", o.Base, programs)
+		base, err := BuildBase(ctx, ".", o.Base, programs, "contract/contract.go", "cmd/contender/scenario.go")
 		if err != nil {
 			return nil, err
 		}
+		base.suffix = contract.Defaults
 		contenders = append(contenders, base)
 	}
 	cluster, err := kafka.LaunchOrConnect(ctx, kafka.Config{Nodes: o.Nodes})
@@ -251,7 +261,7 @@ func (s *session) scenario(ctx context.Context, name string, contenders []Conten
 
 // single runs a contender once, with topics and state of its own.
 func (s *session) single(ctx context.Context, c Contender, topology string, d *dataset, r *Result) error {
-	j, err := s.newJob(ctx, c, topology, r.Guarantee, d)
+	j, err := s.newJob(ctx, c, topology+c.suffix, r.Guarantee, d)
 	if err != nil {
 		return err
 	}
@@ -280,7 +290,7 @@ func (s *session) restores(ctx context.Context, d *dataset, contenders []Contend
 }
 
 func (s *session) restore(ctx context.Context, c Contender, guarantee string, d *dataset) (err error) {
-	j, err := s.newJob(ctx, c, Count, guarantee, d)
+	j, err := s.newJob(ctx, c, Count+c.suffix, guarantee, d)
 	if err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ func options(contenders, scenarios []string) Options {
 // The results of kolk are right in every scenario. With a record every 100 ms, windows close and
 // late records come.
 func TestKolk(t *testing.T) {
-	o := options([]string{Kolk}, []string{Count, Steady, CountCached, Window, Join, StreamJoin, Dedup, Avro})
+	o := options([]string{Kolk}, []string{Count, Steady, CountCached, Window, Join, StreamJoin, Dedup, Avro, TimedJoin})
 	o.Guarantees, o.Input.Step, o.Progress = []string{contract.ExactlyOnce}, 100*time.Millisecond, t.Output()
 	s, err := newSession(kafka.Shared(t), o)
 	if err != nil {

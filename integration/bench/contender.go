@@ -23,10 +23,13 @@ import (
 
 // Contenders that the driver can build.
 const (
-	Kolk         = "kolk"
-	Streams      = "streams"       // Kafka Streams
-	Raw          = "raw"           // the ceiling, without durable state
-	RawChangelog = "raw-changelog" // the ceiling, with a changelog
+	Kolk             = "kolk"              // in a session of Run, with its defaults
+	KolkUnordered    = "kolk-unordered"    // with NewUnordered
+	KolkInLogOrder   = "kolk-in-log-order" // with InLogOrder for each timed input
+	Streams          = "streams"           // Kafka Streams
+	StreamsVersioned = "streams-versioned" // with a versioned table and a grace period
+	Raw              = "raw"               // the ceiling, without durable state
+	RawChangelog     = "raw-changelog"     // the ceiling, with a changelog
 )
 
 // Contender is a program that follows the contract of package contract.
@@ -35,6 +38,9 @@ type Contender struct {
 	command   []string
 	scenarios []string // nil: all
 	env       []string
+	suffix    string // of the scenarios of Run
+	// joinsInLogOrder is set if wrong rows in TimedJoin are counted, and fail no run.
+	joinsInLogOrder bool
 }
 
 // With returns the contender with further environment variables and arguments.
@@ -67,12 +73,21 @@ func Build(ctx context.Context, dir string, names, extra []string) (all []Conten
 		switch name {
 		case Kolk:
 			c.command, err = goBuild(ctx, dir, "cmd/contender")
+			c.suffix = contract.Defaults
+		case KolkUnordered:
+			c.command, err = goBuild(ctx, dir, "cmd/contender")
+			c.scenarios = slices.DeleteFunc(slices.Clone(scenarios), isTimed)
+		case KolkInLogOrder:
+			c.command, err = goBuild(ctx, dir, "cmd/contender")
+			c.scenarios = []string{TimedSum, TimedJoin, TimedProcess}
+			c.suffix, c.joinsInLogOrder = contract.InLogOrder, true
 		case Streams:
-			var cache string
-			if cache, err = maven.CacheDir(); err == nil {
-				c.command, err = java.Build(ctx, cache, "contender.Main")
-			}
-			c.scenarios = slices.DeleteFunc(slices.Clone(scenarios), func(s string) bool { return s == Dedup })
+			c.command, err = javaBuild(ctx)
+			c.scenarios = slices.DeleteFunc(slices.Clone(scenarios), func(s string) bool { return s == Dedup || s == TimedProcess })
+			c.joinsInLogOrder = true
+		case StreamsVersioned:
+			c.command, err = javaBuild(ctx)
+			c.scenarios, c.suffix = []string{TimedJoin}, "-versioned"
 		case Raw:
 			c.command, err = goBuild(ctx, dir, "raw")
 			c.scenarios = []string{Count, Steady, Start}
@@ -96,6 +111,14 @@ func Build(ctx context.Context, dir string, names, extra []string) (all []Conten
 		all = append(all, Contender{Name: name, command: strings.Fields(command)})
 	}
 	return all, nil
+}
+
+func javaBuild(ctx context.Context) ([]string, error) {
+	cache, err := maven.CacheDir()
+	if err != nil {
+		return nil, err
+	}
+	return java.Build(ctx, cache, "contender.Main")
 }
 
 // goBuild compiles a package of this module.

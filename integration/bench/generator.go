@@ -38,6 +38,7 @@ type generator struct {
 	filling    int  // number of first records that have every key once
 	ids        bool // the keys in out are ids, all in one partition
 	isAvro     bool // values are orders in Avro
+	isTimed    bool // values have their event time
 }
 
 // pending keeps what makes up a record; the record itself is built while producing.
@@ -79,13 +80,20 @@ func (g *generator) add(topic string, key int, n uint64, at time.Time) {
 	g.out = append(g.out, pending{topic, key, n, at.UnixMilli()})
 }
 
+// timeOf draws the event time of the i-th record of a stream.
+func (g *generator) timeOf(i int) time.Time {
+	most := jitter
+	if g.isTimed {
+		most = timedJitter
+	}
+	return g.in.Base.Add(time.Duration(i)*g.in.Step - time.Duration(g.rnd.Int64N(int64(most)))).Truncate(time.Millisecond)
+}
+
 // stream adds records to a topic and shows each one.
 func (g *generator) stream(topic string, records int, first uint64, late bool,
 	each func(key int, n uint64, at time.Time)) {
 	for i := range records {
-		key, n := g.key(i), first+uint64(i)
-		at := g.in.Base.Add(time.Duration(i)*g.in.Step - time.Duration(g.rnd.Int64N(int64(jitter)))).
-			Truncate(time.Millisecond)
+		key, n, at := g.key(i), first+uint64(i), g.timeOf(i)
 		if late && g.rnd.IntN(lateOne) == 0 {
 			at = at.Add(-lateBy)
 		}

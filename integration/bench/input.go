@@ -68,6 +68,7 @@ type expectation struct {
 	last    map[string]uint64 // counts: output key to last value
 	records int64             // output records if each update is sent once
 	sum     uint64            // joins, ids: sum of the hashes of all output records, whatever their order
+	rows    []uint64          // TimedJoin: the number of the row, by that of the record
 }
 
 // generate writes the records of a scenario to topics whose names begin with prefix. It also
@@ -77,10 +78,11 @@ func generate(scenario, prefix string, in Input) (*generator, *dataset, error) {
 		in.Partitions, in.Step = 1, max(in.Step/10, 1)
 	}
 	g := newGenerator(in)
+	g.isTimed = isTimed(scenario)
 	left, right := prefix+"-left", prefix+"-right"
 	d := &dataset{topics: []string{left}, partitions: in.Partitions, records: int64(in.Records)}
 	switch scenario {
-	case Count, CountCached, Restore, Start, Steady:
+	case Count, CountCached, Restore, Start, Steady, TimedProcess:
 		d.want.last = map[string]uint64{}
 		if scenario == Steady {
 			g.filling = in.Keys
@@ -94,6 +96,18 @@ func generate(scenario, prefix string, in Input) (*generator, *dataset, error) {
 				d.filling[g.partitions[p.key]]++
 			}
 		}
+	case Hop:
+		d.want.last = map[string]uint64{}
+		g.stream(left, in.Records, 0, false, func(key int, _ uint64, _ time.Time) { d.want.last[g.keys[key]+"+"]++ })
+		d.want.records = d.records
+	case TimedSum:
+		d.want.last = map[string]uint64{}
+		g.summed(left, d.want.last)
+		d.want.records = d.records
+	case TimedJoin:
+		d.topics = append(d.topics, right)
+		d.want.rows, d.want.records = g.joinedInTime(left, right), d.records
+		d.records = int64(len(g.out))
 	case Window:
 		d.want.last = map[string]uint64{}
 		d.want.records = g.windowed(left, d.want.last)
@@ -129,6 +143,9 @@ func (g *generator) produce(ctx context.Context, cl *kgo.Client) error {
 	var failed error
 	for _, p := range g.out {
 		r := &kgo.Record{Topic: p.topic, Value: g.value(p.n), Timestamp: time.UnixMilli(p.at)}
+		if g.isTimed {
+			binary.BigEndian.PutUint64(r.Value[8:], uint64(p.at))
+		}
 		if g.ids {
 			r.Key = id(p.key)
 		} else {

@@ -131,7 +131,7 @@ func (s *session) measure(ctx context.Context, c Contender, j job, d *dataset, r
 	if err := s.sizes(ctx, j, r); err != nil {
 		return err
 	}
-	return s.verify(ctx, j, d, r)
+	return s.verify(ctx, c, j, d, r)
 }
 
 // again starts a job that was stopped, without new input. This is a restart, or a restore if the

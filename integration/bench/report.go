@@ -40,7 +40,8 @@ type Result struct {
 	Expelled int             `json:"expelled,omitempty"` // members of an earlier process that the group still had
 
 	OutRecords       int64              `json:"out_records"`
-	OutMB            float64            `json:"out_mb"` // on the broker's disk, one replica
+	WrongRows        int64              `json:"wrong_rows,omitempty"` // records of TimedJoin without the row of their time
+	OutMB            float64            `json:"out_mb"`               // on the broker's disk, one replica
 	ChangelogRecords int64              `json:"changelog_records"`
 	ChangelogMB      float64            `json:"changelog_mb"`
 	InternalTopics   map[string]float64 `json:"internal_topics_mb"`
@@ -164,6 +165,10 @@ func ratios(order []group, runs map[group][]Result) (lines []string) {
 					1e-9))
 			}
 			lines = append(lines, line)
+		}
+		if g.scenario == TimedJoin {
+			lines = append(lines, fmt.Sprintf("%s %s %s  wrong rows %.3f %%", g.scenario, g.guarantee, g.contender,
+				median(runs[g], func(r Result) float64 { return 100 * float64(r.WrongRows) / max(float64(r.OutRecords), 1) })))
 		}
 		ours := runs[group{g.scenario, g.guarantee, Kolk}]
 		if g.contender == Kolk || len(ours) == 0 || ours[0].Records == 0 || runs[g][0].Records == 0 {

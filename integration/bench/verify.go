@@ -16,11 +16,13 @@ import (
 )
 
 // verify compares the committed output with the batch result; a difference goes to r.Wrong.
-func (s *session) verify(ctx context.Context, j job, d *dataset, r *Result) error {
-	got := expectation{last: map[string]uint64{}}
+func (s *session) verify(ctx context.Context, c Contender, j job, d *dataset, r *Result) error {
+	got, rows := expectation{last: map[string]uint64{}}, newRowCheck(d.want.rows)
 	err := s.readAll(ctx, j.flags.Out, func(rec *kgo.Record) {
 		got.records++
-		if r.Scenario == Dedup && len(rec.Value) == valueSize {
+		if r.Scenario == TimedJoin {
+			rows.see(rec.Value)
+		} else if r.Scenario == Dedup && len(rec.Value) == valueSize {
 			got.sum += HashOutput(rec.Key, rec.Value[:8])
 		} else if d.want.last == nil {
 			got.sum += HashOutput(rec.Key, rec.Value)
@@ -31,7 +33,10 @@ func (s *session) verify(ctx context.Context, j job, d *dataset, r *Result) erro
 	if err != nil {
 		return err
 	}
-	r.OutRecords = got.records
+	r.OutRecords, r.WrongRows = got.records, rows.wrong()
+	if r.WrongRows > 0 && !c.joinsInLogOrder {
+		r.Wrong = fmt.Sprintf("%d records lack the row of their time", r.WrongRows)
+	}
 	if r.Wrong == "" {
 		r.Wrong = difference(r.Scenario, r.Guarantee, d.want, got)
 	}

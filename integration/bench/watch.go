@@ -3,6 +3,8 @@ package bench
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -38,6 +40,20 @@ func (s *session) uncommitted(ctx context.Context, j job, ends kadm.ListedOffset
 		left += max(0, e.Offset-at)
 	})
 	return left, nil
+}
+
+// inFlight returns how many records of the repartition topics the group has not committed.
+func (s *session) inFlight(ctx context.Context, j job) (int64, error) {
+	topics, err := s.internalTopics(ctx, j)
+	topics = slices.DeleteFunc(topics, func(t string) bool { return !strings.HasSuffix(t, "-repartition") })
+	if err != nil || len(topics) == 0 {
+		return 0, err
+	}
+	ends, err := s.endOffsets(ctx, topics)
+	if err != nil {
+		return 0, err
+	}
+	return s.uncommitted(ctx, j, ends)
 }
 
 // wait waits until the process is done. It returns an error if the process ends before.
@@ -103,6 +119,9 @@ func (s *session) positions(ctx context.Context, j job, guarantee string) ([]int
 // so the last commit comes with the close and is checked later.
 func (s *session) done(ctx context.Context, j job, d *dataset, ends kadm.ListedOffsets, r *Result) (bool, error) {
 	left, err := s.uncommitted(ctx, j, ends)
+	if err == nil && left == 0 {
+		left, err = s.inFlight(ctx, j)
+	}
 	if err != nil {
 		return false, err
 	}

@@ -48,6 +48,15 @@
 // In the scenario avro, values have the schema AvroOrder, with a header for a schema registry and
 // the id 1. There is no registry: the contender has the schema.
 //
+// In the following scenarios, records are out of order by up to 1 s, and have their event time in the
+// second 8 bytes of the value too.
+//
+//	timed-sum      sum of the numbers per key, in windows     as window
+//	timed-process  count in a processor; kolk only            as count
+//	timed-join     join, with a table that changes; with the  as join
+//	               suffix -versioned, Kafka Streams has a
+//	               versioned table and a grace period of 2 s
+//
 // Package history has other orders. The key is a customer. The value has the amount (8 bytes, big
 // endian) and the region (text). The contender sends the number of orders and their sum for each
 // region and window, once, when the window has closed:
@@ -103,6 +112,12 @@ import (
 const (
 	AtLeastOnce = "at_least_once"
 	ExactlyOnce = "exactly_once"
+)
+
+// Suffixes of kolk's scenarios. Without one, kolk is built with NewUnordered.
+const (
+	Defaults   = "-defaults"
+	InLogOrder = "-in-log-order" // the defaults, but no input is sorted; only for the timed scenarios
 )
 
 // PeerVariable is the environment variable that lets kolk copy stores, as Sender or Receiver. The

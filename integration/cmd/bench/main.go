@@ -1,11 +1,12 @@
 // Command bench runs kolk, Kafka Streams and a plain Go loop side by side on one real Kafka broker.
 // Package bench says what is measured; -h lists the flags.
 //
-//	go run ./cmd/bench                                           # count, window, join, ssjoin, dedup and avro, exactly-once
+//	go run ./cmd/bench                                           # the usual scenarios, exactly-once
 //	go run ./cmd/bench -scenarios dedup                          # 50 million ids
 //	go run ./cmd/bench -scenarios steady                         # updates of 5 million keys
 //	go run ./cmd/bench -scenarios window,join,ssjoin -runs 5
 //	go run ./cmd/bench -scenarios restore -dist each -records 5000000 -keys 5000000
+//	go run ./cmd/bench -scenarios timed-sum -contenders kolk,kolk-in-log-order # what sorting costs
 //	go run ./cmd/bench -against HEAD~1                           # kolk against itself at another commit
 //	go run ./cmd/bench -with other="/path/to/contender --flag"   # any program that follows the contract
 //
@@ -40,13 +41,16 @@ func main() {
 
 func run(ctx context.Context) error {
 	o := bench.Options{
-		Contenders: []string{bench.Kolk, bench.Streams, bench.RawChangelog},
-		Scenarios:  []string{bench.Count, bench.Window, bench.Join, bench.StreamJoin, bench.Dedup, bench.Avro},
+		Contenders: []string{bench.Kolk, bench.Streams, bench.StreamsVersioned, bench.RawChangelog},
+		Scenarios: []string{bench.Count, bench.Window, bench.Join, bench.StreamJoin, bench.Dedup, bench.Avro,
+			bench.TimedSum, bench.TimedJoin},
 		Guarantees: []string{contract.ExactlyOnce},
 		Progress:   os.Stderr,
 	}
-	list(&o.Contenders, "contenders", "of kolk, streams, raw, raw-changelog")
-	list(&o.Scenarios, "scenarios", "of count, steady, count-cached, window, join, ssjoin, dedup, avro, restore, start")
+	list(&o.Contenders, "contenders", "of kolk, kolk-unordered, kolk-in-log-order, streams, streams-versioned, raw, "+
+		"raw-changelog")
+	list(&o.Scenarios, "scenarios", "of count, steady, count-cached, window, join, ssjoin, dedup, avro, hop, "+
+		"timed-sum, timed-join, timed-process, restore, start")
 	list(&o.Guarantees, "guarantees", "of exactly_once, at_least_once")
 	flag.Func("with", "another contender, as `name=command` (repeatable)", func(s string) error {
 		o.With = append(o.With, s)

@@ -32,10 +32,15 @@ var (
 	newUnordered = topology.New
 	newStrict    func(maxDelay time.Duration) *topology.Builder // since 0.7.0
 	setOrdered   func(*topology.Builder)                        // from 0.5.0 to 0.7.0
+
+	timedScenario func(contract.Flags) (*topology.Topology, error) // since 0.8.0
 )
 
 // builderFor returns the builder that the suffix of a scenario asks for, and the name without it.
 func builderFor(scenario string) (*topology.Builder, string) {
+	if name, ok := strings.CutSuffix(scenario, contract.Defaults); ok {
+		return topology.New(), name
+	}
 	if name, ok := strings.CutSuffix(scenario, "-strict"); ok && newStrict != nil {
 		return newStrict(2 * time.Second), name
 	}
@@ -52,6 +57,9 @@ func builderFor(scenario string) (*topology.Builder, string) {
 
 // scenario builds the topology of a scenario.
 func scenario(f contract.Flags) (*topology.Topology, error) {
+	if strings.HasPrefix(f.Scenario, "timed-") && timedScenario != nil {
+		return timedScenario(f)
+	}
 	b, name := builderFor(f.Scenario)
 	f.Scenario = name
 	in := topology.NewTopic(f.In[0], serde.String(), serde.Bytes())

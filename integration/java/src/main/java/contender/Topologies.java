@@ -28,6 +28,7 @@ import org.apache.kafka.streams.kstream.TimeWindows;
 import org.apache.kafka.streams.kstream.ValueJoiner;
 import org.apache.kafka.streams.kstream.WindowedSerdes;
 import org.apache.kafka.streams.state.KeyValueStore;
+import org.apache.kafka.streams.state.Stores;
 import org.apache.kafka.streams.state.WindowStore;
 
 /** The scenarios of the contract. */
@@ -50,7 +51,22 @@ final class Topologies {
                     .toStream()
                     .to(out, Produced.with(WindowedSerdes.timeWindowedSerdeFrom(String.class, size.toMillis()), COUNT));
             }
-            case "join" -> {
+            case "timed-sum" -> {
+                Duration size = Duration.ofMinutes(1);
+                grouped(input)
+                    .windowedBy(TimeWindows.ofSizeAndGrace(size, Duration.ofSeconds(10)))
+                    .aggregate(() -> 0L, (key, value, sum) -> sum + ByteBuffer.wrap(value).getLong(),
+                        Materialized.<String, Long, WindowStore<Bytes, byte[]>>as("sums").withKeySerde(KEY).withValueSerde(COUNT))
+                    .toStream()
+                    .to(out, Produced.with(WindowedSerdes.timeWindowedSerdeFrom(String.class, size.toMillis()), COUNT));
+            }
+            case "timed-join-versioned" -> {
+                KTable<String, byte[]> table = b.table(in[1], Consumed.with(KEY, VALUE),
+                    Materialized.<String, byte[]>as(Stores.persistentVersionedKeyValueStore("table", Duration.ofMinutes(10))));
+                input.join(table, Topologies::ids, Joined.with(KEY, VALUE, VALUE).withName("join").withGracePeriod(Duration.ofSeconds(2)))
+                    .to(out, Produced.with(KEY, VALUE));
+            }
+            case "join", "timed-join" -> {
                 KTable<String, byte[]> table = b.table(in[1], Consumed.with(KEY, VALUE), Materialized.as("table"));
                 input.join(table, Topologies::ids, Joined.with(KEY, VALUE, VALUE)).to(out, Produced.with(KEY, VALUE));
             }
