@@ -273,8 +273,8 @@ soak:
 
 # --- Measurements
 
-# kolk, Kafka Streams and a raw loop on one real broker: SCENARIO=count,window,join,ssjoin,dedup,avro N=2000000 records
-# RUNS=3 (BASE=commit: kolk against that commit; steady: updates of 5 million keys; dedup alone: N=50000000 RUNS=1;
+# kolk, Kafka Streams and a raw loop on one real broker: SCENARIO=count,window,join,ssjoin,dedup,avro,timed-sum,timed-join
+# N=2000000 records RUNS=3 (BASE=commit: kolk against that commit; steady: updates of 5 million keys; dedup alone: N=50000000 RUNS=1;
 # ARGS=-h: more).
 bench:
 	@.ci/tools java javac mvn
@@ -338,7 +338,7 @@ calls:
 	@cd integration && go test -vet=off -timeout 1h -run '^$$' -benchtime 1x -bench Calls ./requests $(ARGS)
 
 # Final results of two hours of orders, and their join with changing prices, by kolk and Kafka Streams, compared with a
-# batch: MODE=cases, years or delay measures more; MODE=cost or cost-live: what NewStrict costs (ARGS=-h: more).
+# batch: MODE=cases checks more; MODE=cost or cost-live: what NewStrict costs (ARGS=-h: more).
 history:
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/history $(if $(MODE),-mode $(MODE)) $(ARGS)
@@ -349,7 +349,7 @@ pause:
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/takeover -pauses '$(PAUSES)' $(if $(RUNS),-times $(RUNS)) $(ARGS)
 
-# Seconds from kill -9 to the first record processed elsewhere, commit latency, what a restart reads (ARGS=-only-kills:
+# Seconds from kill -9 to the first record processed elsewhere, and what a restart reads (ARGS=-only-kills:
 # only the pauses with a restart and a standby).
 takeover:
 	@.ci/tools java javac mvn

@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -52,14 +51,12 @@ type Spec struct {
 
 // Event is a message from an instance. The instance prints each one as a line of JSON.
 type Event struct {
-	Event    string // ready, first, task, checkpoint, commits, copying, failed; of a broker: listening
+	Event    string // ready, first, task, checkpoint, copying, failed; of a broker: listening
 	At       time.Time
 	Task     string           `json:",omitempty"`
 	State    string           `json:",omitempty"` // state of the task
 	Restored map[string]int64 `json:",omitempty"` // with ready: changelog records read, by task and store
 	Entries  map[string]int64 `json:",omitempty"` // with ready: rows by store
-	Commits  int              `json:",omitempty"` // number of commits
-	P50, P99 time.Duration    `json:",omitempty"` // latency of the commits
 	Error    string           `json:",omitempty"`
 	Address  string           `json:",omitempty"`
 }
@@ -67,10 +64,9 @@ type Event struct {
 // reporter writes events and implements Meter.
 type reporter struct {
 	*tally
-	mu      sync.Mutex
-	out     *json.Encoder
-	commits []time.Duration
-	isSlow  atomic.Bool
+	mu     sync.Mutex
+	out    *json.Encoder
+	isSlow atomic.Bool
 }
 
 // After SIGUSR1, each call of the meter takes slowCall, for the time slowFor.
@@ -106,14 +102,6 @@ func (r *reporter) tell(e Event) {
 // First implements Meter.
 func (r *reporter) First(task string) { r.tell(Event{Event: "first", Task: task}) }
 
-func (r *reporter) committed(_ int, took time.Duration, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if err == nil {
-		r.commits = append(r.commits, took)
-	}
-}
-
 func (r *reporter) hooks() *kolk.Hooks {
 	return &kolk.Hooks{
 		OnTask: func(task string, _, to kolk.TaskState) { r.tell(Event{Event: "task", Task: task, State: to.String()}) },
@@ -122,26 +110,7 @@ func (r *reporter) hooks() *kolk.Hooks {
 				r.tell(Event{Event: "checkpoint", Task: task})
 			}
 		},
-		OnCommit: r.committed,
 	}
-}
-
-// quantile returns a quantile of sorted durations; 0 if there are none.
-func quantile(sorted []time.Duration, q float64) time.Duration {
-	if len(sorted) == 0 {
-		return 0
-	}
-	return sorted[int(q*float64(len(sorted)-1))]
-}
-
-// latency returns the event with the latencies of commits. It leaves out the first half, because
-// brokers are slow after their start.
-func (r *reporter) latency() Event {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	sorted := slices.Clone(r.commits[len(r.commits)/2:])
-	slices.Sort(sorted)
-	return Event{Event: "commits", Commits: len(sorted), P50: quantile(sorted, 0.5), P99: quantile(sorted, 0.99)}
 }
 
 // ready returns the event of an application that has restored its tasks.
@@ -204,7 +173,6 @@ func RunInstance(ctx context.Context, s Spec, out io.Writer) error {
 		r.tell(ready(app.Health()))
 	}
 	err = <-ended
-	r.tell(r.latency())
 	if err != nil {
 		r.tell(Event{Event: "failed", Error: err.Error()})
 		return errors.Join(fmt.Errorf("run %s", s.Application), err)

@@ -173,6 +173,26 @@ func (a *app) kill() (err error) {
 	return err
 }
 
+// alone runs one instance of a contender on a topic while do runs.
+func (b *Bed) alone(ctx context.Context, client *kgo.Client, c bench.Contender, scenario, in string, partitions int,
+	do func(*app) error) (err error) {
+	a, err := b.newApp(ctx, client, c, scenario, in, partitions)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, a.kill()) }()
+	if err := a.start(0); err != nil {
+		return err
+	}
+	if err := a.instances[0].WaitRunning(ctx); err != nil {
+		return err
+	}
+	if err := do(a); err != nil {
+		return err
+	}
+	return a.stop()
+}
+
 // sideBySide calls a function for all applications at the same time.
 func sideBySide(apps []*app, do func(int, *app) error) error {
 	errs := make([]error, len(apps))

@@ -9,8 +9,6 @@
 //
 //	make history                  # kolk and Kafka Streams side by side on one topic
 //	make history MODE=cases       # partitions that are empty, end early, begin late, or are written late
-//	make history MODE=years       # how fast two years of history are read
-//	make history MODE=delay       # how long a final result takes in steady traffic
 //	make history MODE=prices      # only the join
 //	make history MODE=cost        # CPU time for a backlog, with NewStrict and with New
 //	make history MODE=cost-live   # the same in steady traffic, and the delay of a result
@@ -18,5 +16,5 @@
 // To compare two builds of kolk, make a contender of the old build first:
 //
 //	make contender OUT=/tmp/before
-//	make history MODE=years ARGS='-with before=/tmp/before'
+//	make history MODE=prices ARGS='-with before=/tmp/before'
 package history

@@ -69,21 +69,3 @@ func TestPrint(t *testing.T) {
 		t.Errorf("got\n%s\nwant a last line\n%s", &b, want)
 	}
 }
-
-// A delay begins when every partition has an order after the window. The warm-up and the last
-// windows do not count.
-func TestSummaryOfDelays(t *testing.T) {
-	sent, arrived := map[int64]*sentWindow{}, []arrival(nil)
-	for n := range int64(20) {
-		passed := time.UnixMilli(1000*n + 1002)
-		sent[1000*n] = &sentWindow{orders: 10, passed: passed}
-		arrived = append(arrived, arrival{1000 * n, 9, passed.Add(time.Duration(n) * time.Millisecond)})
-	}
-	got := summary(sent, arrived, 5*time.Second) // the first result comes after 1 s, so the windows from 7 s to 17 s count
-	if want := (Delay{Results: 11, Median: 12 * time.Millisecond, P99: 17 * time.Millisecond, Late: 11}); got != want {
-		t.Errorf("%+v, want %+v", got, want)
-	}
-	if got := summary(sent, nil, time.Second); got != (Delay{}) {
-		t.Errorf("without results: %+v", got)
-	}
-}

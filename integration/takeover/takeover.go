@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/kolkstreams/kolk/integration/chaos"
@@ -132,41 +131,4 @@ func Static(ctx context.Context, b *Bed, times int) (all []time.Duration, err er
 		all = append(all, first.At.Sub(at))
 	}
 	return all, nil
-}
-
-// Latency has the latencies of the commits of an instance, from the first request to the last
-// answer.
-type Latency struct {
-	Commits  int
-	P50, P99 time.Duration
-}
-
-// String returns the result in words.
-func (l Latency) String() string {
-	return fmt.Sprintf("p50 %.1f ms, p99 %.1f ms of %d commits", 1000*l.P50.Seconds(), 1000*l.P99.Seconds(), l.Commits)
-}
-
-// Commits runs an instance with two workers for a while and returns what its commits took.
-func Commits(ctx context.Context, b *Bed, d time.Duration) (l Latency, err error) {
-	if err := b.Make(ctx, "count"); err != nil {
-		return l, err
-	}
-	defer func() { err = errors.Join(err, b.Close()) }()
-	p, err := b.start("one", nil)
-	if err != nil {
-		return l, err
-	}
-	if _, err := ready(p); err != nil {
-		return l, err
-	}
-	feeder := chaos.Feed(b.client, b.job, rate)
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	if err := errors.Join(feeder.Stop(ctx), p.Stop(syscall.SIGTERM, time.Minute), p.Err()); err != nil {
-		return l, err
-	}
-	e, err := p.Await(time.Second, chaos.Named("commits"))
-	return Latency{e.Commits, e.P50, e.P99}, err
 }

@@ -1,13 +1,12 @@
 // Command history compares the final results of kolk and Kafka Streams, on a first start over two
-// hours of orders, with a batch over the same orders. It also measures how fast history is read,
-// and how long final results take. Package history explains the modes; -h lists the flags.
+// hours of orders, with a batch over the same orders. Package history explains the other
+// modes; -h lists the flags.
 //
 // KAFKA=host:port uses a cluster that runs already. The status is 1 if a final result of kolk
 // differs from the batch.
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -35,12 +34,11 @@ func main() {
 }
 
 func run(ctx context.Context) (err error) {
-	mode := flag.String("mode", "history", "history, cases, prices, years, delay, cost or cost-live")
+	mode := flag.String("mode", "history", "history, cases, prices, cost or cost-live")
 	orders := flag.Int("orders", 1_000_000, "in each history")
 	names := flag.String("contenders", "", "comma separated; default kolk,streams, or kolk for measurements")
-	span := flag.Duration("span", 2*365*24*time.Hour, "of event time in the mode years")
-	runs := flag.Int("runs", 0, "default 1 in the mode years, where the fastest counts, and 3 in cost and cost-live")
-	traffic := flag.Duration("traffic", 0, "default 1m in the mode delay, and 10s for each run of cost-live")
+	runs := flag.Int("runs", 3, "in the modes cost and cost-live")
+	traffic := flag.Duration("traffic", 10*time.Second, "of each run of cost-live")
 	rate := flag.Int("rate", 100, "orders a second in the mode cost-live")
 	var with []string
 	flag.Func("with", "another contender, as `name=command` (repeatable)", func(s string) error {
@@ -83,16 +81,12 @@ func run(ctx context.Context) (err error) {
 		return prices(ctx, b, *orders)
 	case "cases":
 		return compare(ctx, b, *orders, history.Cases...)
-	case "years":
-		return years(ctx, b, *span, cmp.Or(*runs, 1))
-	case "delay":
-		return delay(ctx, b, cmp.Or(*traffic, time.Minute))
 	case "cost":
-		return printCosts(b.BacklogCosts(ctx, *orders, cmp.Or(*runs, 3)))
+		return printCosts(b.BacklogCosts(ctx, *orders, *runs))
 	case "cost-live":
-		return printCosts(b.LiveCosts(ctx, *rate, cmp.Or(*traffic, 10*time.Second), cmp.Or(*runs, 3)))
+		return printCosts(b.LiveCosts(ctx, *rate, *traffic, *runs))
 	}
-	return fmt.Errorf("unknown mode %q; there are history, cases, prices, years, delay, cost and cost-live", *mode)
+	return fmt.Errorf("unknown mode %q; there are history, cases, prices, cost and cost-live", *mode)
 }
 
 func compare(ctx context.Context, b *history.Bed, orders int, cases ...history.Case) error {
@@ -131,21 +125,4 @@ func printCosts(all []history.Cost, err error) error {
 		return err
 	}
 	return history.PrintCosts(os.Stdout, all)
-}
-
-func years(ctx context.Context, b *history.Bed, span time.Duration, runs int) error {
-	all, err := b.Years(ctx, span, runs)
-	for i, perSecond := range all {
-		fmt.Printf("%s: %.0f records/s, %.2f times the first\n", b.Contenders[i].Name, perSecond, perSecond/all[0])
-	}
-	return err
-}
-
-func delay(ctx context.Context, b *history.Bed, traffic time.Duration) error {
-	all, err := b.Delays(ctx, traffic)
-	for i, d := range all {
-		fmt.Printf("%s: median %v, 99th percentile %v of %d final results, %d orders late\n", b.Contenders[i].Name,
-			d.Median.Round(time.Millisecond), d.P99.Round(time.Millisecond), d.Results, d.Late)
-	}
-	return err
 }

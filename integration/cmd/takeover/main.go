@@ -1,7 +1,7 @@
-// Command takeover measures, on a real broker, how fast an application goes on after kill -9, what
-// its commits take on one and on three brokers, and what a restart with a million rows reads.
+// Command takeover measures, on a real broker, how fast an application goes on after kill -9, and
+// what a restart with a million rows reads.
 // With -pauses it first compares the pauses of joins, stops and deaths with those of Kafka Streams.
-// KAFKA=host:port uses a cluster that runs already, in place of both.
+// KAFKA=host:port uses a cluster that runs already.
 package main
 
 import (
@@ -69,31 +69,23 @@ func run(ctx context.Context, o options) error {
 	}
 	defer os.RemoveAll(dir)
 	if o.onlyKills {
-		return on(ctx, 1, dir, func(b *bench) error { return kills(ctx, b, o.times) })
+		return on(ctx, dir, func(b *bench) error { return kills(ctx, b, o.times) })
 	}
 	if o.columns != "" {
 		if err := pauses(ctx, dir, strings.Split(o.columns, ","), o.with, o.times); err != nil || o.onlyPauses {
 			return err
 		}
 	}
-	if err := on(ctx, 1, dir, func(b *bench) error {
-		return errors.Join(kills(ctx, b, o.times), killed(ctx, b, o.times), commits(ctx, b), restarts(ctx, b))
-	}); err != nil {
-		return err
-	}
-	return on(ctx, 3, dir, func(b *bench) error { return commits(ctx, b) })
+	return on(ctx, dir, func(b *bench) error {
+		return errors.Join(kills(ctx, b, o.times), killed(ctx, b, o.times), restarts(ctx, b))
+	})
 }
 
 // on runs something on so many brokers.
-func on(ctx context.Context, nodes int, dir string, do func(*bench) error) error {
-	c, err := kafka.LaunchOrConnect(ctx, kafka.Config{Nodes: nodes, Heap: "768m", QuickStart: true})
+func on(ctx context.Context, dir string, do func(*bench) error) error {
+	c, err := kafka.LaunchOrConnect(ctx, kafka.Config{Heap: "768m", QuickStart: true})
 	if err != nil {
 		return err
-	}
-	if len(c.Nodes()) == 0 {
-		fmt.Printf("== on %s\n", strings.Join(c.Seeds(), ","))
-	} else {
-		fmt.Printf("== on brokers: %d\n", nodes)
 	}
 	return errors.Join(do(&bench{c: c, dir: dir}), c.Close())
 }
@@ -118,17 +110,6 @@ func killed(ctx context.Context, b *bench, times int) error {
 		if err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-func commits(ctx context.Context, b *bench) error {
-	for _, g := range guarantees {
-		l, err := takeover.Commits(ctx, b.bed(g), 20*time.Second)
-		if err != nil {
-			return err
-		}
-		fmt.Printf("%s: commit every 100 ms: %v\n", g, l)
 	}
 	return nil
 }

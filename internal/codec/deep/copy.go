@@ -55,9 +55,6 @@ func plan(t reflect.Type, outer []reflect.Type) *Plan {
 	return p
 }
 
-// HasReferences reports whether a copy by assignment can share memory that may be changed.
-func (p *Plan) HasReferences() bool { return p.hasRefs }
-
 // Copy replaces each reference in v, which must be addressable, by one to a copy.
 func (p *Plan) Copy(v reflect.Value) {
 	switch kind := v.Kind(); {
