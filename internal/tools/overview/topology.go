@@ -45,8 +45,14 @@ func TopologyOf(t *topology.Topology, app string) Topology {
 			d.edge(d.topic(in.Topic), d.node(in.Node, "source", s))
 		}
 		for _, out := range s.Outputs {
-			if id := d.node(out.Node, "sink", s); !out.Dynamic {
+			id := d.node(out.Node, "sink", s)
+			if !out.Dynamic {
 				d.edge(id, d.topic(out.Topic))
+			}
+			// The description lists no stores of a sink.
+			own := "store:" + strings.TrimSuffix(out.Name, "-repartition") + "-contributions"
+			if out.Repartition && d.has[own] {
+				d.edge(id, own)
 			}
 		}
 		for _, n := range s.Nodes {
