@@ -194,7 +194,7 @@ func (s *run) fillIn(x step) (args []string, lacking string) {
 	args = strings.Fields(strings.TrimPrefix(x.words, verb))
 	args = slices.DeleteFunc(args, func(arg string) bool { return arg == "--"+execute })
 	lacksOperand := len(args) == 0 || strings.HasPrefix(args[0], "-") && !slices.Contains(args, operands[verb])
-	if operands[verb] != "" && lacksOperand {
+	if operands[verb] != "" && lacksOperand && !slices.Contains(args, "--all") {
 		args = slices.Insert(args, 0, operands[verb])
 	}
 	values := map[string]string{"LABEL": "next", "SAVEPOINT": s.newestSavepoint(verb)}
