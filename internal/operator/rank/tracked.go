@@ -86,6 +86,9 @@ func (t *Tracked) Lacks(entry, id []byte) bool {
 func (t *Tracked) Begin(entry []byte, birth, at int64) {
 	t.Forget(entry, at)
 	t.value = binary.AppendVarint(binary.AppendVarint(t.value[:0], t.Since()), birth)
+	if !t.isSwept { // a mark that is left may have the same number: a restore begins the offsets anew
+		t.value = binary.AppendVarint(t.value, at)
+	}
 	t.set(t.header(entry), 0, t.value, at)
 }
 
