@@ -308,7 +308,8 @@ func (p *repair) refuse(c *call) {
 	p.refused(repairNote+p.sort(), c.cause())
 	// With a start, what a compacted output had then is history too, and may be gone.
 	lacksOutput := p.start != "" && p.Incident.Compacts && strings.Contains(c.cause(), "only the wrong function has")
-	if p.Case.MustBeRepairable() && !lacksOutput {
+	awaitsInput := strings.Contains(c.cause(), "again after newer records") && p.isAheadOfTwin()
+	if p.Case.MustBeRepairable() && !lacksOutput && !awaitsInput {
 		p.check(fmt.Errorf("the topology is ordered, and its results depend only on its inputs, but %w", c.err()))
 	}
 }
@@ -392,7 +393,9 @@ func (p *repair) reconcile(start string) error {
 	lines := differingLine.FindAllStringSubmatch(c.text, -1)
 	isUnexplained := func(line []string) bool {
 		gets := p.twin.gets[line[1]]
-		hasOnlySurplus := strings.HasPrefix(gets, "the past results") && line[2] == "0" && line[3] == "0"
+		isTable := func(l catalog.Lineage) bool { return l.IsTable && l.Output == line[1] }
+		isOfStream := gets != "" && !slices.ContainsFunc(p.Case.Lineages(), isTable)
+		hasOnlySurplus := isOfStream && line[2] == "0" && line[3] == "0"
 		return !hasOnlySurplus && !strings.HasPrefix(gets, "nothing")
 	}
 	switch {

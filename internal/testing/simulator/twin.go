@@ -3,6 +3,7 @@
 package simulator
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/catalog"
@@ -156,7 +158,14 @@ func (s *run) compareOutput(x catalog.Comparison, got, want []*kgo.Record) error
 	switch {
 	case !x.IsAffected && (x.HasSameUpdates || !x.IsTable):
 		return compareCounts(countEvents(got), countEvents(want))
-	case x.IsTable, x.MayShowRows && gets == "the values that change":
+	case x.IsTable:
+		return s.compareRows(got, want)
+	case x.MayShowRows && gets == "the values that change":
+		// A stream of updates has no deletes, so the keys that only the wrong function has sent stay.
+		got, _ = split(got, func(r *kgo.Record) bool {
+			isRight := slices.ContainsFunc(want, func(w *kgo.Record) bool { return bytes.Equal(w.Key, r.Key) })
+			return isRight || s.isCorrection(r) || !s.times.sentAt(r).Before(s.twin.repairedAt)
+		})
 		return s.compareRows(got, want)
 	case strings.HasPrefix(gets, "nothing: its events cannot be matched"): // the dry run has said so
 		return nil
@@ -173,7 +182,51 @@ func (s *run) compareOutput(x catalog.Comparison, got, want []*kgo.Record) error
 	for event, n := range count(before) {
 		allowed[event] = max(allowed[event], n)
 	}
+	if !x.HasWindows {
+		for _, event := range overwritten(before, want) {
+			allowed[event]++
+		}
+	}
 	return compareCounts(count(got), allowed)
+}
+
+// overwritten returns the right events after which the wrong function has sent another one with the
+// same key and time. A reader that upserts has the wrong value, so it needs them again.
+func overwritten(sent, want []*kgo.Record) (events []string) {
+	for _, right := range want {
+		isAlike := func(r *kgo.Record) bool { return bytes.Equal(r.Key, right.Key) && r.Timestamp.Equal(right.Timestamp) }
+		wanted, _ := split(want, isAlike)
+		group, _ := split(sent, isAlike)
+		if len(wanted) == 1 && countEvents(group)[eventOf(right)] > 0 && eventOf(group[len(group)-1]) != eventOf(right) {
+			events = append(events, eventOf(right))
+		}
+	}
+	return events
+}
+
+// isAheadOfTwin reports whether the bug has let the clock of a store pass that of the twin. Windows
+// that the twin has yet to close were sent then, and would come again.
+func (s *run) isAheadOfTwin() bool {
+	clocksOf := func(app string) map[string]int64 {
+		offsets, err := s.admin.FetchOffsets(s.ctx, app)
+		s.check(err)
+		all := make(map[string]int64)
+		for _, o := range offsets.Sorted() {
+			m, _ := meta.DecodeMeta(o.Metadata)
+			for _, d := range s.twin.stores {
+				name := fmt.Sprint(d.Name, "/", o.Partition)
+				all[name] = max(all[name], m.StoreTime(d))
+			}
+		}
+		return all
+	}
+	twins := clocksOf(s.twinName())
+	for name, at := range clocksOf(s.application()) {
+		if at > twins[name] {
+			return true
+		}
+	}
+	return false
 }
 
 func eventOf(r *kgo.Record) string {
