@@ -127,9 +127,9 @@ func (x *incident) command(line string, codes ...int) printout {
 	}
 	var p *process
 	switch {
-	case strings.Contains(line, "reconcile"): // the dry run of the repair checks the ACLs of its restore
+	case !strings.Contains(line, " --execute"):
 		p = x.spawn(admin.Reads, line)
-	case *kills > 0 && strings.Contains(line, " --execute"):
+	case *kills > 0:
 		verb := "shop savepoint restore --replace --execute" // each round has another directory
 		if strings.Contains(line, "backfill") {
 			verb = "shop backfill --all --execute"

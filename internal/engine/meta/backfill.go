@@ -28,6 +28,9 @@ func BackfillStamp(d *state.Decl, offsets []Committed) (stamp int64) {
 // BackfillClock without a store, since a task may have none.
 func (m *Meta) RecomputedAt() int64 { return m.Clocks[BackfillClock(new(state.Decl))] }
 
+// RecomputedAt returns the latest one of some offsets.
+func RecomputedAt(offsets []Committed) int64 { return BackfillStamp(new(state.Decl), offsets) }
+
 // InPlaceOf returns the metadata of a recomputation for a savepoint that replaces all state. It
 // gets from that of the application what no recomputation can know.
 func (m Meta) InPlaceOf(live Meta, next, stamp int64, stores []*state.Decl) Meta {

@@ -27,6 +27,8 @@ type CheckpointData struct {
 	Inputs map[string]string          `json:"inputs"` // topic id of each input, by topic
 	// StoreFormats has the texts of the short hashes in the offset metadata, by store name.
 	StoreFormats map[string]string `json:"print"`
+	// Recomputed is the RecomputedAt of the offsets with which the stores were opened.
+	Recomputed int64 `json:"recomputed,omitzero"`
 }
 
 // CheckpointStore says how far the rows of a store go, and where they are in the backend.

@@ -34,7 +34,8 @@ const clearAtOnce = 50_000
 // describe returns the data of a checkpoint that has all that is committed.
 func (r *Replica) describe() meta.CheckpointData {
 	s := meta.CheckpointData{Cluster: r.Cluster, At: r.date().UnixMilli(),
-		Stores: make(map[string]meta.CheckpointStore), Inputs: make(map[string]string), StoreFormats: r.formats}
+		Stores: make(map[string]meta.CheckpointStore), Inputs: make(map[string]string), StoreFormats: r.formats,
+		Recomputed: meta.RecomputedAt(r.committed)}
 	maps.Copy(s.Stores, r.removed)
 	for slot, d := range r.Sub.Stores {
 		if !d.InMemory {

@@ -125,6 +125,9 @@ func (c Contents) IsLogGone(now Topics, app string, d *state.Decl) bool {
 
 // isLastCopy reports whether a restore would not bring back all that the stores on disk have.
 func (r *Replica) isLastCopy(data Contents) (bool, error) {
+	if data.Stores != nil && data.Recomputed < meta.RecomputedAt(r.committed) {
+		return false, nil // `backfill --all` has replaced these rows
+	}
 	var ends []int64
 	for slot, d := range r.Sub.Stores {
 		if data.IsLogGone(r.Topics, r.App, d) {

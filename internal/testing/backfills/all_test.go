@@ -130,10 +130,35 @@ func TestAllReplacesOldDisksAndStandbys(t *testing.T) {
 		w.exits(0, restore)
 		deploy(false)
 		w.traffic(5)
+		isAside := func(c kolk.Config) bool {
+			_, err := os.Stat(filepath.Join(c.StateDir, "app", "aside"))
+			return err == nil
+		}
+		if slices.ContainsFunc(configs, isAside) {
+			w.T.Error("the stores that the repair has replaced are set aside")
+		}
 		w.OK(w.running[0].Stop())
 		w.running = w.running[1:]
 		w.continuesLikeTwin()
 		w.equalsTwin(".table", ".finals", "-calls-changelog")
+
+		w.stop()
+		w.exits(0, "reset --execute")
+		deploy(false)
+		if !isAside(configs[1]) {
+			w.T.Error("the repaired stores are not set aside when their changelogs are gone")
+		}
+	})
+}
+
+func TestAllNamesTheOutputsThatItHasNotCorrected(t *testing.T) {
+	inShop(t, "all", delivery(truncates), func(s *shop) {
+		s.Wait(30 * time.Second)
+		s.deploy(false)
+		s.recompute("--send-past app.finals", "Not corrected: app.fees.",
+			"run this first: app backfill --all --send-past app.finals --send-past app.fees --save")
+		s.repair("--send-past app.finals,app.fees", "Records sent to app.finals: 0.")
+		s.endsRight()
 	})
 }
 
@@ -197,7 +222,10 @@ func TestAllTellsWhichLettersCount(t *testing.T) {
 			s.replays("", 0, 202, `counts twice in "s"`, "dismiss it")
 		})
 		in("fails again", letterShop{alwaysFails: 100}, func(s *letterShop) {
-			s.repair("")
+			restore, _ := s.recompute("")
+			s.exits(verbs.Failed, "dlq replay --execute", "a backfill has not finished")
+			s.stop()
+			s.exits(0, restore)
 			s.alwaysFails = 0
 			s.deploy(false)
 			s.replays("", 1, 202)
@@ -304,6 +332,70 @@ func TestAllRestoresTheKeysThatOnlyTheBugHasWritten(t *testing.T) {
 			w.equalsTwin(".table")
 		})
 	}
+}
+
+func TestAllDeletesTheRowsOfATableThatFollowsUpdates(t *testing.T) {
+	inWorld(t, "all", func(b build) {
+		billed := b.Stream(usage).Filter(func(_ string, n int64) bool { return b.isOld || n < 100 })
+		billed.GroupByKey().Reduce("s", few, sum).Stream().ToTable("last", few).To(output[string, int64](b, ".table"))
+	}, func(w *world) {
+		w.begin(true)
+		w.sendAt("right", 1)
+		w.sendAt("wrong", 100)
+		w.deploy(false)
+		w.repair("", "Records sent to app.table: 1.")
+		w.equalsTwin(".table")
+	})
+}
+
+func TestAllSendsNoEventAgainThatTheOutputHasLost(t *testing.T) {
+	for name, lose := range map[string]func(*world){
+		"compaction": func(w *world) {
+			w.compacts("app.finals")
+			w.Compact()
+		},
+		"retention": func(w *world) {
+			var cut kadm.Offsets
+			second := w.Read("app.finals")[1]
+			cut.AddOffset(second.Topic, second.Partition, second.Offset, -1)
+			_, err := w.Admin.DeleteRecords(w.T.Context(), cut)
+			w.OK(err)
+		},
+	} {
+		inWorld(t, name, func(b build) {
+			b.Stream(usage).MapValues(func(n int64) int64 {
+				if b.isOld && n == 3 {
+					return 0
+				}
+				return n
+			}).To(output[string, int64](b, ".finals"))
+		}, func(w *world) {
+			w.begin(true)
+			w.sendAt("a", 1, 2, 3)
+			lose(w)
+			w.deploy(false)
+			w.repair("--send-past app.finals", "Records sent to app.finals: 1.", "may have removed them there: ")
+		})
+	}
+}
+
+func TestAllKeepsTheResultsOfAJoinThatWasOutOfOrder(t *testing.T) {
+	inWorld(t, "all", func(b build) {
+		b.priced().JoinTable(b.Table("plans", plans, few), withoutPlan).GroupByKey().Reduce("s", few, sum).
+			To(output[string, int64](b, ".table"))
+	}, func(w *world) {
+		w.isOrdered = true
+		w.deploy(false)
+		w.SendAtOnce(&kgo.Record{Topic: "customers", Key: []byte("a"), Value: []byte("plan"), Timestamp: w.now.Add(time.Hour)})
+		w.Wait(20 * time.Second)
+		w.sendAt("a", 1, 2)
+		if len(w.rows("app.table")) != 1 {
+			w.T.Fatal("the records have found no row")
+		}
+		isUnchanged := w.keeps("app.table")
+		w.exits(verbs.Negative, w.all(""), "finds fewer rows")
+		isUnchanged()
+	})
 }
 
 func TestAllTellsTransactionsFromCompaction(t *testing.T) {

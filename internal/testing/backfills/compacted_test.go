@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -120,6 +122,73 @@ func TestBackfillDeletesNoRightRowAfterCompaction(t *testing.T) {
 			checkKept()
 			if name == "a filter" {
 				w.exits(0, execute+"last --allow-missing-history", "last 0 0 1 1", "Records sent to app.table: 1.")
+			}
+		})
+	}
+}
+
+func TestBackfillKeepsRightRowsThatCompactionHides(t *testing.T) {
+	levels := topology.NewTopic("levels", serde.String(), serde.JSON[int64]())
+	low := func(b build) topology.Stream[string, int64] {
+		return b.Stream(levels).Filter(func(_ string, n int64) bool { return n < 3 })
+	}
+	send := func(w *world, records ...string) {
+		for _, record := range records {
+			w.Send("levels", record)
+			w.Wait(5 * time.Second)
+		}
+	}
+	inWorld(t, "a savepoint", func(b build) {
+		last := low(b).ToTable("last", few)
+		last.Store()
+		last.To(output[string, int64](b, ".table"))
+	}, func(w *world) {
+		w.Create("levels", 1, "cleanup.policy", "compact")
+		w.deploy(false)
+		send(w, "a=1")
+		start := w.savepoint()
+		send(w, "a=2", "a=4", "b=2")
+		w.Compact()
+		defer w.keeps("app.table")()
+		w.exits(verbs.Negative, execute+"last --start "+start, "compaction may have removed")
+	})
+	inWorld(t, "events as a table", func(b build) { low(b).To(output[string, int64](b, ".finals")) }, func(w *world) {
+		w.Create("levels", 1, "cleanup.policy", "compact")
+		w.deploy(false)
+		send(w, "a=1", "a=4", "b=2")
+		w.Compact()
+		defer w.keeps("app.finals")()
+		w.exits(verbs.Negative, w.all("--table app.finals"), "compaction may have removed")
+	})
+}
+
+func TestStartBringsNoDeletedRowBack(t *testing.T) {
+	levels := topology.NewTopic("levels", serde.String(), serde.JSON[int64]())
+	for name, opts := range map[string][]topology.TableOption{"changelog": nil, "source": {topology.SourceIsChangelog()}} {
+		inWorld(t, name, func(b build) {
+			b.Table("s", levels, few, opts...).GroupBy(func(_ string, n int64) (string, int64) { return "all", n }).
+				Count("counts", few).To(output[string, int64](b, ".table"))
+		}, func(w *world) {
+			w.Create("levels", 1, "cleanup.policy", "compact", "delete.retention.ms", "60000")
+			w.deploy(false)
+			w.Send("levels", "a=1", "b=1")
+			w.Wait(5 * time.Second)
+			start := " --start " + w.savepoint()
+			compactAfter := func(records ...*kgo.Record) {
+				w.SendAtOnce(records...)
+				for range 2 {
+					w.Wait(70 * time.Second)
+					w.Send("levels", "b=2")
+					w.Compact()
+				}
+			}
+			compactAfter(&kgo.Record{Topic: "levels", Key: []byte("a"), Value: []byte("2")})
+			w.exits(0, "backfill --all"+start)
+			compactAfter(&kgo.Record{Topic: "levels", Key: []byte("a")})
+			w.exits(verbs.Negative, w.all(start), "has removed its tombstone from levels")
+			w.exits(verbs.Negative, execute+"counts"+start, "has removed its tombstone from levels")
+			if rows := w.rows("app.table"); rows[`"all"`] != "1" {
+				w.T.Errorf("the counts are %q", rows)
 			}
 		})
 	}

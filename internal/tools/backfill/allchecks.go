@@ -52,7 +52,7 @@ func (p *Plan) checkWholeHistory(at recompute.Position) error {
 		switch {
 		// With order, a join finds the same rows whenever it runs, so the difference is the fix's. Rows
 		// that are gone have a cause of their own.
-		case l.Kind == recompute.FewerRows && p.job.Graph.IsOrdered:
+		case l.Kind == recompute.FewerRows && p.hasKeptOrder(l.Node, at):
 		case p.isRehearsal && (l.Kind == recompute.FewerRows || l.Kind == recompute.NoLongerAhead):
 			// The application's totals of dropped records are from another position than the run's.
 			p.MayBeMissing = appendNew(p.MayBeMissing, l.Why)
@@ -69,6 +69,9 @@ func (p *Plan) checkWholeHistory(at recompute.Position) error {
 			if isThinned {
 				whys = appendNew(whys, l.Why)
 			}
+		case l.Kind == recompute.Replay:
+			whys = appendNew(whys, l.Why)
+			next = "run the command again if the replay came during it; otherwise " + p.c.Repairs.Reprocess(p.job.Graph)
 		case l.Kind == recompute.Restore:
 			whys, next = appendNew(whys, l.Why), "give --start a savepoint from after that, and from before the bug"
 		case l.Kind == recompute.FewerRows, l.Kind == recompute.NoLongerAhead: // no savepoint from before the bug helps
@@ -81,6 +84,21 @@ func (p *Plan) checkWholeHistory(at recompute.Position) error {
 		return nil
 	}
 	return savepoint.Refuse("%s; right values could be replaced with wrong ones, so %s", strings.Join(whys, "; "), next)
+}
+
+// hasKeptOrder reports whether all tasks on the way to a node have gone by the log since the start.
+func (p *Plan) hasKeptOrder(n *graph.Node, at recompute.Position) bool {
+	var since time.Time
+	if p.o.Start != nil {
+		since = p.o.Start.Created
+	}
+	upstream := p.scope.Upstream(nil, n)
+	for partition, c := range at {
+		if slices.Contains(upstream, p.job.Inputs[partition.Topic].Node) && !recompute.HasKeptOrder(c.Meta, since) {
+			return false
+		}
+	}
+	return p.job.Graph.IsOrdered
 }
 
 // checkErasures refuses the erasures that repeatCorrections cannot repeat. Only the operator of a

@@ -58,7 +58,7 @@ func (p *Plan) Execute(ctx context.Context) error {
 	defer x.ledger.close()
 	defer x.pauses.Close()
 	if p.o.All {
-		if err := replace.CheckRepairCreates(ctx, p.c); err != nil {
+		if err := replace.CheckRepair(ctx, p.c, false); err != nil {
 			return err
 		}
 	}
@@ -85,6 +85,11 @@ func (p *Plan) Execute(ctx context.Context) error {
 func (x *execution) recompute(ctx context.Context, use func() error) error {
 	if err := x.ledger.readStart(ctx); err != nil {
 		return err
+	}
+	for _, out := range filter(x.outputs, func(out *output) bool { return x.o.All && out.HasEvents }) {
+		if err := x.ledger.findCut(ctx, out); err != nil {
+			return err
+		}
 	}
 	pass := recompute.Pass{Span: x.span, Order: x.job.Live(), Hooks: x.ledger.hooks()}
 	pass.Order.FreesNewClocks = true

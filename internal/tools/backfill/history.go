@@ -29,6 +29,9 @@ func (p *Plan) checkHistory(ctx context.Context, at recompute.Position) (err err
 	if err := p.checkStart(); err != nil {
 		return err
 	}
+	if err := p.checkDeletes(ctx); err != nil {
+		return err
+	}
 	p.reach, err = p.job.Reach(at, p.span, p.catalog, p.scope.upstream...)
 	if err != nil {
 		return err

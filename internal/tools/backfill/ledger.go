@@ -6,6 +6,7 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
@@ -13,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
@@ -122,6 +124,41 @@ func (l *ledger) readOutputAtStart(ctx context.Context, i int) error {
 		}
 	}
 	return err
+}
+
+// findCut sets cutBefore. Without it, all events that retention or compaction has removed would be
+// sent a second time.
+func (l *ledger) findCut(ctx context.Context, out *output) error {
+	job, c := l.p.job, l.p.c
+	settings, saved := job.Settings(out.Name), job.Saved(job.Start, out.Name)
+	out.cutBefore = 0
+	if settings.Compacts && !out.HasOnePerKey {
+		out.cutBefore = engine.Never
+		return nil
+	}
+	ranges, err := c.Ranges(ctx, cluster.Written, out.Name)
+	if err != nil {
+		return err
+	}
+	for _, r := range ranges {
+		isSaved := r.Partition < saved.Count() && saved.ID == c.Topics.HexID(out.Name)
+		if r.From == 0 || isSaved && r.From <= saved.Partitions[r.Partition].End {
+			continue
+		}
+		first := int64(engine.Never)
+		err := c.Read(ctx, r, func(x changelog.Record) error {
+			first = x.Timestamp
+			return cluster.ErrStop
+		})
+		if err != nil {
+			return recompute.UnlessDeleted(err)
+		}
+		out.cutBefore = max(out.cutBefore, span.Add(first, 1))
+		if ms := settings.RetentionMs.Or(-1); ms >= 0 { // the first record may be older than removed ones
+			out.cutBefore = max(out.cutBefore, time.Now().UnixMilli()-ms)
+		}
+	}
+	return nil
 }
 
 // follow gives got what the application has written since the last call.

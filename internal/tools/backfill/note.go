@@ -79,25 +79,18 @@ func (x *execution) writeNote(ctx context.Context, at recompute.Position) error 
 			note.Kept[s.Full()] = meta.BackfillStamp(s.Decl, present)
 		}
 	}
-	note.LastAll = lastAll(present)
+	note.LastAll = meta.RecomputedAt(present)
 	if x.o.All {
 		letters, err := dlq.Ends(ctx, x.c)
 		if err != nil {
 			return err
 		}
-		note.Letters, note.Earlier[""] = letters, lastAll(saved) // for the nodes without a store
+		note.Letters, note.Earlier[""] = letters, meta.RecomputedAt(saved) // for the nodes without a store
 		for _, out := range filter(x.outputs, func(out *output) bool { return out.IsCorrected }) {
 			note.Outputs = append(note.Outputs, out.Name)
 		}
 	}
 	return note.Write(ctx, x.c.Cluster)
-}
-
-func lastAll(offsets []meta.Committed) (stamp int64) {
-	for i := range offsets {
-		stamp = max(stamp, offsets[i].Meta.RecomputedAt())
-	}
-	return stamp
 }
 
 // unreadReplays returns the records within the span whose copies are after a position. The

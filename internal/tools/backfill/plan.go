@@ -113,6 +113,8 @@ type TopicReport struct {
 	Unsent int64 `json:"unsent,omitzero"`
 	// Unknown counts the keys that differ, and whose right values are not known: see allstart.go.
 	Unknown int64 `json:"unknown,omitzero"`
+	// Unchecked counts the events that the topic lacks, but may have had: see ledger.findCut.
+	Unchecked int64 `json:"unchecked,omitzero"`
 	// Unmatched counts the records that stay in the topic, although the recomputation lacks them.
 	Unmatched int64 `json:"unmatched"`
 	// Withheld counts the past results that would bring an erased key back.
@@ -134,6 +136,8 @@ type output struct {
 	// isAskedAsTable is set if Options.Tables has it. It may then get tombstones for any key.
 	isAskedAsTable bool
 	atStart        knowledge
+	// cutBefore is the event time before which the topic may have lost events; 0 if it has lost none.
+	cutBefore int64
 }
 
 // Prepare plans a backfill, and only reads. Refusals wrap savepoint.ErrRefused. ctx must last until
@@ -165,6 +169,7 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (_ *Plan, err erro
 	if err != nil {
 		return nil, err
 	}
+	p.job.Tables = o.Tables
 	err = p.prepare(ctx)
 	if err != nil {
 		p.Close()
@@ -231,7 +236,7 @@ func (p *Plan) prepare(ctx context.Context) error {
 		}
 	}
 	if p.o.All {
-		if err := cmp.Or(savepoint.CheckDir(p.o.Recomputed), replace.CheckRepair(ctx, p.c)); err != nil {
+		if err := cmp.Or(savepoint.CheckDir(p.o.Recomputed), replace.CheckRepair(ctx, p.c, true)); err != nil {
 			return err
 		}
 	}

@@ -120,7 +120,7 @@ func (x *execution) storeWriter(s *store, h horizons, send func(row) error) func
 }
 
 func (x *execution) outputWriter(out *output, erased *erasedFilter, send func(row) error) func(want, got []row) error {
-	out.Sent, out.Unmatched, out.Withheld, out.Kept, out.Absent = 0, 0, 0, 0, 0
+	out.Sent, out.Unmatched, out.Unchecked, out.Withheld, out.Kept, out.Absent = 0, 0, 0, 0, 0, 0
 	codecs, _ := x.catalog.Topic(out.Name)
 	knowsAllKeys := x.knowsAllKeys(out)
 	hasSavedResults := out.HasEvents && x.o.Start != nil && len(x.scope.windowsBefore(out.sinks)) > 0
@@ -133,6 +133,8 @@ func (x *execution) outputWriter(out *output, erased *erasedFilter, send func(ro
 		case last.Key == nil && !out.HasEvents: // of --table: such an event is no value of a key
 		case len(want) == 0 && !knowsAllKeys:
 			unmatched = int64(len(filter(got, hasValue)))
+		case len(got) == 0 && out.cutBefore > 0 && last.Time < out.cutBefore:
+			out.Unchecked += int64(len(want))
 		case hasSavedResults && isReplacedSince(want, got):
 			missing = want[len(want)-1:]
 		case out.HasEvents:
@@ -171,11 +173,16 @@ func (x *execution) knowsAllKeys(out *output) bool {
 	if out.HasEvents || mayLackKeys || slices.Contains(x.o.SharedOutputs, out.Name) {
 		return false
 	}
+	// Only the last table decides whether the topic's consumers get tombstones.
+	getsNoDeletes := slices.ContainsFunc(x.scope.records.Upstream((*graph.Node).StreamsUpdates, out.sinks...),
+		func(n *graph.Node) bool { return n.DropsDeletes })
+	if getsNoDeletes && !out.isAskedAsTable {
+		return false
+	}
+	// The topic may be the only copy of windows that are older than the input.
 	lacksPast := len(x.MissingHistory) > 0 || x.job.Reset != nil
-	return !slices.ContainsFunc(x.scope.records.Upstream(nil, out.sinks...), func(n *graph.Node) bool {
-		// The topic may be the only copy of windows that are older than the input.
-		keepsOldWindows := lacksPast && n.SendsUpdates() && x.scope.StoreOf(n).Layout.Form.Tail() > 0
-		return keepsOldWindows || n.DropsDeletes && !out.isAskedAsTable
+	return !lacksPast || !slices.ContainsFunc(x.scope.records.Upstream(nil, out.sinks...), func(n *graph.Node) bool {
+		return n.SendsUpdates() && x.scope.StoreOf(n).Layout.Form.Tail() > 0
 	})
 }
 

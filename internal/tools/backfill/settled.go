@@ -1,6 +1,7 @@
 package backfill
 
 import (
+	"cmp"
 	"context"
 	"reflect"
 	"slices"
@@ -28,9 +29,9 @@ func (x *execution) checkTasks() error {
 			return savepoint.Refuse("instance %s would not reopen its tasks; deploy this build, exactly-once, first",
 				ack.Process)
 		}
-		if ack.Build != "" && x.o.Build != "" && ack.Build != x.o.Build {
+		if x.o.Build != "" && ack.Build != x.o.Build {
 			return savepoint.Refuse("instance %s runs %s, and this command is %s; use the build that the instances run",
-				ack.Process, ack.Build, x.o.Build)
+				ack.Process, cmp.Or(ack.Build, "another build"), x.o.Build)
 		}
 		for name := range ack.Clocks {
 			isRunning[name] = true

@@ -2,12 +2,14 @@ package dlq
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/replayed"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -32,7 +34,23 @@ func (x *Listing) Replay(ctx context.Context) (sent int, err error) {
 	if found.OldMember != "" { // it would drop a letter that must enter at a node, and the letter would count as sent
 		return 0, fmt.Errorf("%s runs %w", found.OldMember, cluster.ErrOldMember)
 	}
+	if err := checkNoRepair(ctx, c.Cluster); err != nil {
+		return 0, err
+	}
 	return x.settle(ctx, false)
+}
+
+// checkNoRepair refuses while recomputed state is about to replace that of the application. It
+// would lack the copies, and their letters would count as sent.
+func checkNoRepair(ctx context.Context, c *cluster.Cluster) error {
+	pauses := pause.NewClient(c)
+	defer pauses.Close()
+	all, err := pauses.List(ctx)
+	if slices.ContainsFunc(all, func(p pause.Pause) bool { return p.Repair != nil || p.Backfill != 0 }) {
+		return errors.New("replay dead letters: a backfill has not finished; replay after it, and after its restore if " +
+			"`status` names one")
+	}
+	return err
 }
 
 // Dismiss notes that the selected letters are never to be sent, and returns their number.

@@ -68,6 +68,8 @@ type Job struct {
 	Dir    string                  // for scratch files; Close removes it
 	// Reset says where the inputs begin without a savepoint. The caller may set it to LastReset.
 	Reset *control.Reset
+	// Tables has the outputs of events that the caller takes for tables. It may set them.
+	Tables []string
 
 	ctx     context.Context
 	c       *admin.Client

@@ -83,7 +83,8 @@ func (r *Reach) limits(nodes []*graph.Node, skipsMargins bool) (all Limits) {
 		})
 		if c.Kind == Compaction && r.choosesRows(c.Node, nodes) {
 			limit.Starts.From, limit.Times.From = engine.Never, engine.Never
-			limit.OnlyLacksRows = r.HistoryNeeded(c.Node, nodes...) == graph.LastChosen
+			// From a savepoint, a row whose later records are gone would have its saved value.
+			limit.OnlyLacksRows = r.job.Start == nil && r.HistoryNeeded(c.Node, nodes...) == graph.LastChosen
 		}
 		if limit.Times.From > 0 {
 			all = append(all, limit)

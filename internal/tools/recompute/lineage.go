@@ -11,15 +11,17 @@ import (
 type lineage struct {
 	*graph.Flow
 	nodes []*graph.Node // those of interest, and all upstream
+	// lastValues has the outputs of events of which only the last value of each key counts.
+	lastValues []string
 }
 
 // newLineage takes the nodes of interest. Without any, all are.
 func newLineage(g *graph.Graph, ends ...*graph.Node) *lineage {
 	f := graph.NewFlow(graph.Parents|graph.Repartitions|graph.SharedStores, g.Subs...)
 	if len(ends) == 0 {
-		return &lineage{f, f.Nodes}
+		return &lineage{Flow: f, nodes: f.Nodes}
 	}
-	return &lineage{f, f.Upstream(nil, ends...)}
+	return &lineage{Flow: f, nodes: f.Upstream(nil, ends...)}
 }
 
 // countsEachRecord reports whether each record of a source counts for the results of interest.
@@ -41,7 +43,8 @@ func (f *lineage) choosesRows(source *graph.Node, ends []*graph.Node) bool {
 			return false
 		}
 		isKept := n.WrittenStore != "" || f.Output[n] != nil && !f.Output[n].Repartition
-		isOfTable := slices.ContainsFunc(f.Upstream(nil, n), (*graph.Node).SendsUpdates)
+		isOfTable := slices.ContainsFunc(f.Upstream(nil, n), (*graph.Node).SendsUpdates) ||
+			f.Output[n] != nil && slices.Contains(f.lastValues, f.Output[n].Name)
 		return n.ReplacesRows || isKept && isOfTable && slices.Contains(ends, n)
 	})
 }

@@ -3,9 +3,11 @@ package recompute
 import (
 	"iter"
 	"slices"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // Live is the order of an application that keeps up with its producers.
@@ -32,6 +34,14 @@ func (j *Job) Live() (o local.Order) {
 		}
 	}
 	return o
+}
+
+// HasKeptOrder reports whether a task has gone by the log since a time.
+func HasKeptOrder(m meta.Meta, since time.Time) bool {
+	at, hasDeviated := m.Marked().Order.Disorder.Get()
+	isRecent := hasDeviated && at >= since.UnixMilli()-meta.ClockSkew
+	hasPlaces := m.IsOrdered() || m.PartitionTime < 0 // a partition without records has none
+	return hasPlaces && !m.Marked().LacksTimes && !isRecent
 }
 
 // IsRacy reports whether the log leaves open in which order records reach some nodes.

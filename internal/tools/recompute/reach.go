@@ -68,6 +68,7 @@ func (c *Cause) find(l lack) { c.isFound, c.lack = true, l }
 func (j *Job) Reach(at Position, span Span, catalog *text.Catalog, nodes ...*graph.Node) (*Reach, error) {
 	r := &Reach{lineage: newLineage(j.Graph, nodes...), Inputs: j.FindInputs(span), job: j, catalog: catalog,
 		cuts: make(map[string]int64)}
+	r.lastValues = j.Tables
 	saved, _ := j.StartPosition() // without offsets, it has no short store
 	for _, n := range r.nodes {
 		if in := r.Input[n]; in != nil && !in.IsInternal() {

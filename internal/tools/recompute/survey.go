@@ -113,7 +113,7 @@ func (s *Survey) sources(topic string) []*graph.Node {
 }
 
 func (s *Survey) needsEarlier(topic string, ends []*graph.Node) bool {
-	f := lineage{s.flow, s.flow.Upstream(nil, ends...)}
+	f := lineage{Flow: s.flow, nodes: s.flow.Upstream(nil, ends...)}
 	writers := slices.DeleteFunc(slices.Clone(ends), func(n *graph.Node) bool { return n.WrittenStore == "" })
 	return slices.ContainsFunc(s.sources(topic), func(n *graph.Node) bool { return f.needsEarlier(n, writers) })
 }

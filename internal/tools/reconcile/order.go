@@ -231,10 +231,7 @@ func (f *facts) hasKeptOrder(m meta.Meta) bool {
 	if f.Start != nil {
 		since = f.Start.Created
 	}
-	at, hasDeviated := m.Marked().Order.Disorder.Get()
-	isRecent := hasDeviated && at >= since.UnixMilli()-meta.ClockSkew
-	hasPlaces := m.IsOrdered() || m.PartitionTime < 0 // a partition without records has none
-	return hasPlaces && !m.Marked().LacksTimes && !isRecent
+	return recompute.HasKeptOrder(m, since)
 }
 
 // isDecided reports whether the log also decides which records are late on the way to some nodes,

@@ -15,18 +15,16 @@ import (
 // The restore of a recomputed savepoint finishes `backfill --all`. The application goes on where it
 // was paused, and sends nothing again. So it leaves no trace of a reset or a restore.
 
-// CheckRepair refuses, before a savepoint is recomputed, what would stop its restore: a missing
-// ACL, or a topic whose owner is not known.
-func CheckRepair(ctx context.Context, c *admin.Client) error {
+// CheckRepair refuses, before a savepoint is recomputed, what would stop its restore: a topic whose
+// owner is not known, or a missing ACL. A dry run needs only the ACLs to read.
+func CheckRepair(ctx context.Context, c *admin.Client, isDryRun bool) error {
 	old, err := reset.PrepareForRestore(ctx, c, reset.Options{IsRepair: true}, true)
-	if err != nil {
+	if err != nil || isDryRun {
 		return err
 	}
-	return old.CheckACLs(ctx, fillNeeds(fillsOfRepair(c)))
-}
-
-// CheckRepairCreates is the part of CheckRepair that a dry run must not send: see checkCreation.
-func CheckRepairCreates(ctx context.Context, c *admin.Client) error {
+	if err := old.CheckACLs(ctx, fillNeeds(fillsOfRepair(c))); err != nil {
+		return err
+	}
 	var topics []string
 	for _, f := range fillsOfRepair(c) {
 		topics = append(topics, f.Topic)

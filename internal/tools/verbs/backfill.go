@@ -263,6 +263,10 @@ func (v *backfillVerb) showLeftovers(t *backfill.TopicReport) {
 	if t.Withheld > 0 {
 		v.Out.Say("Records withheld from %s, because of erased keys: %d.", t.Name, t.Withheld)
 	}
+	if t.Unchecked > 0 {
+		v.Out.Say("Results that %s does not get, because retention or compaction may have removed them there: %d.",
+			t.Name, t.Unchecked)
+	}
 	if t.Unmatched > 0 {
 		v.Out.Say("Records that stay in %s, although the recomputation lacks them: %d.", t.Name, t.Unmatched)
 	}

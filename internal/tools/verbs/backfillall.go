@@ -25,6 +25,7 @@ func (v *backfillVerb) backfillAll(ctx context.Context, app string, p *backfill.
 			return err
 		}
 		v.showDifferences(p)
+		v.suggestPastEvents(p)
 		v.Out.Say("%s is paused, and still has the old state. To finish, stop all instances, and run: %s", app, p.Restore)
 		return nil
 	})
@@ -82,8 +83,12 @@ func (v *backfillVerb) suggestPastEvents(p *backfill.Plan) {
 	if v.o.MaxPause != defaultBackfillPause {
 		add("--max-pause", v.o.MaxPause.String())
 	}
-	v.Out.Say("If the consumers of %s can take past results, run: %s", strings.Join(more, ", "),
-		v.Command(append(words, "--execute")...))
+	topics, command := strings.Join(more, ", "), v.Command(append(words, "--execute")...)
+	if v.execute {
+		v.Out.Say("Not corrected: %s. If their consumers can take past results, run this first: %s", topics, command)
+		return
+	}
+	v.Out.Say("If the consumers of %s can take past results, run: %s", topics, command)
 }
 
 func (v *backfillVerb) showDifferences(p *backfill.Plan) {
@@ -106,7 +111,7 @@ func (v *backfillVerb) showDifferences(p *backfill.Plan) {
 			v.Out.Say("Records to send to %s: %d.", t.Name, t.Unsent)
 		}
 		v.showLeftovers(t)
-		if t.Unmatched > 0 && !v.execute && !slices.Contains(v.o.Tables, t.Name) {
+		if t.Unmatched > 0 && !slices.Contains(v.o.Tables, t.Name) {
 			v.Out.Say("If each of its keys is an id, --table %s deletes them with tombstones.", t.Name)
 		}
 		if t.Unknown > 0 {

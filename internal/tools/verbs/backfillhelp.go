@@ -18,10 +18,10 @@ and the outputs. A refusal exits with 3, and replaces nothing.
 
 Outputs:
   A topic with the updates of a table gets the values that differ, and tombstones. A topic with
-  events or final results gets past records only with --send-past, including those that retention
-  has removed from it. A topic that unrelated sinks also write, or that ToEach chooses, gets
-  nothing. Without --all, a processor upstream runs again, but its stores and other outputs are not
-  corrected.
+  events or final results gets past records only with --send-past. With --all, it does not get
+  those that retention or compaction may have removed from it. A topic that unrelated sinks also
+  write, or that ToEach chooses, gets nothing. Without --all, a processor upstream runs again, but
+  its stores and other outputs are not corrected.
 
   Final results are matched by their key if it has the window, and other events by key and time. So
   an event whose time has changed is sent as a new one. Surplus events stay in the topic, and so do

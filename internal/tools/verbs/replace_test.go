@@ -239,6 +239,7 @@ func TestSavepointReplaceDeletesNothingWithoutTheACLsToRestore(t *testing.T) {
 		want := savepointContent(w, b.savepoint())
 		for _, operation := range lacking {
 			as(operation).restore(verbs.Negative, dir, "--replace").says("grant " + operation + " on topic shop-a-changelog")
+			as(operation).ok("backfill", "--all")
 			as(operation).exits(verbs.Negative, "backfill", "--all", "--execute", "--save", w.T.TempDir()).
 				says("grant " + operation + " on topic shop-a-changelog")
 		}
