@@ -68,6 +68,8 @@ type account struct {
 	got, sent int
 	unmatched int // of got, those that a join must send even without a match
 	kept      []processor.Reason
+	// hasKeptCause is set if a record is kept that may have given these pairs: see mayPairAt.
+	hasKeptCause bool
 }
 
 // judgeAccounts returns the verdict on the kept records. outputs include the strays.
@@ -229,9 +231,27 @@ func (j *judge) judgeAccountsOf(n *node, sent map[*node][]rec, kept []Kept) erro
 	var errs []error
 	inOrder := func(a, b item) int { return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.id, b.id)) }
 	for _, x := range slices.SortedFunc(maps.Keys(accounts), inOrder) {
+		isCause := func(k Kept) bool { return x.kind == "" && j.mayPairAt(n, k, x.id) }
+		accounts[x].hasKeptCause = slices.ContainsFunc(kept, isCause)
 		errs = append(errs, j.judgeAccount(n, x, accounts[x]))
 	}
 	return gravest(errs...)
+}
+
+// mayPairAt reports whether a kept record may have given a pair of some time upstream of a node. Out
+// of order, its pairs have several times, and it is kept only once, with the time of the first.
+func (j *judge) mayPairAt(n *node, k Kept, at int64) bool {
+	var reach int64
+	for _, p := range n.upstream()[1:] {
+		if p.makesPairs() {
+			reach += p.span
+		}
+	}
+	topic, _, _ := k.origin()
+	isCause := func(r Record) bool {
+		return r.Topic == topic && bytes.Equal(r.Value, k.Value) && r.Time <= at && at-r.Time <= reach
+	}
+	return reach > 0 && slices.ContainsFunc(j.Bursts, func(b Burst) bool { return slices.ContainsFunc(b.Records, isCause) })
 }
 
 // judgeAccount demands that the records of an item add up.
@@ -251,6 +271,9 @@ func (j *judge) judgeAccount(n *node, x item, a *account) error {
 	}
 	if n.getsSeveralPerRecord() { // the input record is kept once for them all
 		least = min(least, 1)
+	}
+	if a.hasKeptCause {
+		least = 0
 	}
 	// An inner join of streams leaves out a record without a match. A left one sends it. Both keep one
 	// that is too old for their store all the same, since it misses the partners that come later.
