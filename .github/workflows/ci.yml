@@ -58,9 +58,9 @@ jobs:
       matrix:
         include:
           - checks: properties,slowrace,simulate-commands,simulate-kafka,fuzz,cutovers,plans,starts,damage
-          - checks: simulate-fixed,simulate-faults,simulate-repeats
+          - checks: simulate-fixed,simulate-faults,simulate-repeats,simulate-bugs
           - checks: chaos,chaos-3,chaos-link,backlog,smoke,soak,bank
-          - checks: upgrade,oldexamples,mixed,brokers,oldoffsets
+          - checks: upgrade,oldexamples,mixed,brokers,platforms,oldoffsets
           - checks: installs,tutorial,examples,page,measuring,drills,savepoints,reconcile,cdc,sink
     steps:
       - uses: actions/checkout@v4
@@ -78,6 +78,8 @@ jobs:
           path: ~/.cache/kolk # KOLK_CACHE: jars and DuckDB
           key: kolk-${{ github.job }}-${{ hashFiles('integration/**/pom.xml', 'integration/kafka/*.go') }}
           restore-keys: kolk-
+      - uses: mamba-org/setup-micromamba@v2
+        if: contains(matrix.checks, 'platforms')
       - run: make campaign ONLY=${{ matrix.checks }}
         timeout-minutes: 345 # leaves time for the logs
       - uses: actions/upload-artifact@v4

@@ -146,7 +146,7 @@ func TestEachCheckIsATargetOfTheMakefile(t *testing.T) {
 	text, err := os.ReadFile("../../../Makefile")
 	must(t, err)
 	for _, c := range allChecks {
-		if target := c.command(1)[1]; !strings.Contains(string(text), "\n"+target+": ") {
+		if target := c.command(1)[1]; !strings.Contains(string(text), "\n"+target+":") {
 			t.Errorf("the Makefile has no target %s", target)
 		}
 	}

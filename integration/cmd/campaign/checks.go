@@ -27,6 +27,7 @@ var allChecks = []check{
 	{"simulate-faults", "simulate KIND=faults HISTORIES=3000", true},
 	{"simulate-commands", "simulate KIND=commands HISTORIES=5000", true},
 	{"simulate-repeats", "simulate KIND=repeats HISTORIES=1000", true},
+	{"simulate-bugs", "simulate KIND=bugs HISTORIES=1000", true},
 	{"simulate-kafka", "simulate KAFKA_HISTORIES=20", true},
 	{"fuzz", "fuzz", false},
 	{"chaos", "chaos FAULTS=20 NODES=1", true},
