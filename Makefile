@@ -96,7 +96,7 @@ clean:
 # The long checks with new seeds, for hours; resumes (ONLY=soak,chaos selects; KEEP=1: passes of earlier commits count;
 # NEW=1: start over).
 campaign: ## the long checks, for hours; see integration/README.md
-	@$(if $(ONLY),,.ci/tools cc java javac mvn kcat curl python3 pip venv initdb mariadbd pgbouncer node npm chromium $(if $(filter Linux,$(shell uname)),qemu-aarch64))
+	@$(if $(ONLY),,.ci/tools cc java javac mvn kcat curl python3 pip venv initdb mariadbd pgbouncer node npm chromium $(if $(filter Linux,$(shell uname)),qemu-aarch64 micromamba))
 	@cd integration && go build -o ../bin/campaign ./cmd/campaign
 	@[ ! -t 0 ] || export NO_SUDO=1; bin/campaign -only '$(ONLY)' $(if $(KEEP),-keep) $(if $(NEW),-new)
 
@@ -198,7 +198,7 @@ brokers:
 # Validates deploy/kubernetes with a real API server; runs the demo and the tests of storage and serdes on ARM64, under
 # QEMU (Linux; needs micromamba; ARGS='-run Manifests': a part).
 platforms:
-	@.ci/tools java javac mvn qemu-aarch64
+	@.ci/tools java javac mvn qemu-aarch64 micromamba
 	@cd integration && go test -tags platforms -vet=off -count 1 -timeout 2h -v ./platforms $(ARGS)
 
 # Fences a real broker until it answers with old offsets; no record may count twice (ARGS='-kafka 4.4.0').

@@ -45,7 +45,7 @@ func TestDemoOnARM64(t *testing.T) {
 }
 
 func TestStorageAndSerdesOnARM64(t *testing.T) {
-	const startsItself = "TestLimitOfTheSystemGivesAnErrorAndLosesNothing"
-	t.Log("\n", goForARM(t, "test", "-vet=off", "-count=1", "-timeout=1h", "-exec", emulator, "-skip", startsItself,
+	const startThemselves = "^(TestKill|TestLimitOfTheSystemGivesAnErrorAndLosesNothing)$"
+	t.Log("\n", goForARM(t, "test", "-vet=off", "-count=1", "-timeout=1h", "-exec", emulator, "-skip", startThemselves,
 		"./store/badgerstore", "./store/memstore", "./internal/state/sst", "./serde/..."))
 }
