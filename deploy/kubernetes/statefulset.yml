@@ -11,6 +11,15 @@ spec:
   ports:
     - {name: http, port: 8080}
 ---
+apiVersion: v1
+kind: Service
+metadata:
+  name: shop-api # for clients: unlike "shop", it leads only to pods that are ready
+spec:
+  selector: {app: shop}
+  ports:
+    - {name: http, port: 8080}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -25,7 +34,7 @@ spec:
     metadata:
       labels: {app: shop}
     spec:
-      terminationGracePeriodSeconds: 60 # longer than Config.CloseTimeout, which includes the drain
+      terminationGracePeriodSeconds: 60 # longer than preStop and Config.CloseTimeout, which includes the drain
       enableServiceLinks: false # a Service named kolk-* would set KOLK_ variables
       topologySpreadConstraints: # a standby on the same node dies with its task
         - maxSkew: 1
@@ -56,6 +65,8 @@ spec:
             - {name: KOLK_BROKERS, value: "kafka:9092"}
           ports:
             - {name: http, containerPort: 8080}
+          lifecycle:
+            preStop: {sleep: {seconds: 5}} # requests still arrive until all nodes know that the pod is leaving
           startupProbe:
             httpGet: {path: /startupz, port: http}
             timeoutSeconds: 5

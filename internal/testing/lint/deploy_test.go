@@ -24,6 +24,8 @@ func TestManifestsHaveWhatAServiceNeeds(t *testing.T) {
 			"a patient liveness probe":             `httpGet: \{path: /livez, .*\n *timeoutSeconds: `,
 			"a /tmp that commands can write":       `- \{name: tmp, mountPath: /tmp\}`,
 			"a URL that needs no DNS":              `args: .*-url=http://\$\(POD_IP\):`,
+			"a pause before SIGTERM":               `preStop: \{sleep: `,
+			"a Service of the ready pods":          `name: shop-api .*\nspec:\n  selector: \{app: shop\}\n  ports:`,
 			"a CPU limit":                          `limits: \{cpu: `,
 			"a budget of disruptions":              `kind: PodDisruptionBudget`,
 			"an environment without service links": `enableServiceLinks: false`,
