@@ -304,7 +304,8 @@ func (a *App) Store[R any](h store.Queryable[R]) R {
 // segment, as /metrics does. A pattern of wildcards alone, such as /, gets all other requests.
 //
 // A stopping App lets your handlers finish within Config.CloseTimeout. After its drain, they can
-// read stores for another sixth of what is left of that time, and then get ErrClosed.
+// read stores for another sixth of what is left of that time, and then get ErrClosed. Send returns
+// ErrClosed as soon as the drain is over.
 func (a *App) Handle(pattern string, h http.Handler) {
 	h = a.queries.Callers.Track(serve.Logged(h, a.config.Logger))
 	a.routes = append(a.routes, serve.Route{Pattern: pattern, Handler: h})
@@ -352,8 +353,8 @@ func (a *App) Handle(pattern string, h http.Handler) {
 //   - 404: the store or the entry is missing, or only its operator reads the store.
 //   - 413: the query is too large.
 //   - 502: the key's owner does not respond.
-//   - 503: the task is still restoring or moving after five seconds, or too many queries are in
-//     flight.
+//   - 503: the task is still restoring or moving after five seconds, this instance is stopping, or
+//     too many queries are in flight.
 //   - 504: the query has taken 30 seconds, or with a token as long as store.After allows.
 //   - 508: the request was forwarded twice.
 func (a *App) Handler() http.Handler {

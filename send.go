@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/current"
 	"github.com/kolkstreams/kolk/internal/instance"
+	"github.com/kolkstreams/kolk/internal/instance/query"
 	"github.com/kolkstreams/kolk/internal/instance/sender"
 	"github.com/kolkstreams/kolk/internal/state/token"
 	"github.com/kolkstreams/kolk/processor"
@@ -83,7 +84,8 @@ type stoppedError struct{}
 func (stoppedError) Error() string {
 	return "this instance is stopping or has stopped; retry on another instance"
 }
-func (stoppedError) Unwrap() error { return ErrClosed }
+func (stoppedError) Unwrap() error        { return ErrClosed }
+func (stoppedError) Is(target error) bool { return target == query.ErrStopped }
 
 func (a *App) send(ctx context.Context, topic string, count int,
 	encode func(i int, partitions int32) (outgoing, error)) (store.Token, error) {

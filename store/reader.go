@@ -53,7 +53,8 @@ type Owner struct {
 // fails with ErrMoved, ErrRestoring or ErrUnreachable after five seconds, or when ctx ends. It
 // fails at once if 4,096 others are waiting, or if a loop has already seen entries of that
 // partition. Owner does not wait. Nor does a read before the App has connected to the brokers, so
-// call kolk.App.WaitReady first.
+// call kolk.App.WaitReady first. An owner that falls silent on an open connection holds a Get for
+// ten seconds, and a loop for up to five minutes, so give ctx a deadline.
 type KeyValueReader[K comparable, V any] interface {
 	// Get returns the value and whether there is one.
 	Get(ctx context.Context, key K) (V, bool, error)

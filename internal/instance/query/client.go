@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptrace"
 	"strconv"
 	"strings"
 	"time"
@@ -25,6 +26,23 @@ const (
 
 // getWithin is how long another instance may take to answer about one entry.
 const getWithin = 10 * time.Second
+
+// connectWithin is how long one attempt waits for a connection. Nothing answers at the address of a
+// deleted pod, so a query would hang there although its task has a new owner.
+const connectWithin = 2 * time.Second
+
+var errNoConnection = fmt.Errorf("%w: no connection within %v", state.ErrUnreachable, connectWithin)
+
+// limitConnecting returns a context for a request, which ends if that gets no connection in time.
+func limitConnecting(ctx context.Context) (_ context.Context, end func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	late := time.AfterFunc(connectWithin, func() { cancel(errNoConnection) })
+	late.Stop() // a transport of the user may never call the trace
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn: func(string) { late.Reset(connectWithin) },
+		GotConn: func(httptrace.GotConnInfo) { late.Stop() },
+	}), func() { late.Stop(); cancel(nil) }
+}
 
 // reasons are the errors that instances tell one another, with the status for people.
 var reasons = []struct {
@@ -89,6 +107,8 @@ func (s *Service) askThere(ctx context.Context, from string, to state.Owner, at 
 		ctx, end = context.WithCancelCause(ctx)
 		defer context.AfterFunc(s.stopped, func() { end(state.ErrMoved) })()
 	}
+	ctx, endLimit := limitConnecting(ctx)
+	defer endLimit()
 	url := strings.TrimSuffix(to.URL, "/") + "/stores/" + at.decl.Name + "/" + strconv.Itoa(int(partition))
 	failed := func(err error) error {
 		if cause := context.Cause(ctx); cause != nil {

@@ -166,6 +166,9 @@ var (
 	errLoop    = errors.New("the request was passed on by another instance already")
 )
 
+// ErrStopped matches the error of Config.Instance once the App stops.
+var ErrStopped = errors.New("the instance has stopped")
+
 // loggable returns an error without keys, unless the log may have them.
 func (s *Service) loggable(err error) string {
 	if s.cfg.LogKeys {
@@ -185,6 +188,8 @@ func (s *Service) refuse(a *reply, err error) {
 		name, status = "large", http.StatusRequestEntityTooLarge
 	case errors.Is(err, errLoop):
 		name, status = "loop", http.StatusLoopDetected
+	case errors.Is(err, ErrStopped): // clients and load balancers try again after a 503, but not after a 500
+		name, status = reasonOf(state.ErrMoved)
 	}
 	isText := a.w.Header().Get("Content-Type") != bytesType
 	if a.status == 0 {

@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -82,6 +84,54 @@ func TestQueryWaitsForARestoreWithinItsContextAndFiveSeconds(t *testing.T) {
 		}
 		if got != "k=v <nil>" {
 			t.Errorf("a scan that begins during the restore gives %q", got)
+		}
+	})
+}
+
+// The address of a deleted pod does not refuse connections: it does not answer.
+func TestQueryDoesNotHangAtASilentAddress(t *testing.T) {
+	inWorld(t, topics{"in": 2}, oneTable, func(w *world) {
+		var silentUntil atomic.Pointer[time.Time]
+		silentUntil.Store(new(time.Now()))
+		transport := &http.Transport{DisableKeepAlives: true}
+		transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+			if time.Now().Before(*silentUntil.Load()) {
+				<-w.T.Context().Done()
+				return nil, w.T.Context().Err()
+			}
+			return w.Net.DialContext(ctx, network, address)
+		}
+		first := w.start()
+		w.expect(first, w.send(first, in, "k", "v"), "k", "v")
+		c := w.Config("app")
+		c.HTTP.Transport = transport
+		reader := w.Start(w.builder(), c).Ready().App.Store(w.rows)
+		w.Wait(15 * time.Second)
+		for _, c := range []struct {
+			silence, took time.Duration
+			want          error
+		}{{time.Second, 2 * time.Second, nil}, {time.Hour, 6 * time.Second, store.ErrUnreachable}} {
+			began := time.Now()
+			silentUntil.Store(new(began.Add(c.silence)))
+			var got error
+			for _, err := range reader.Prefix(w.T.Context(), []byte("none")) {
+				got = err
+			}
+			if took := time.Since(began); !errors.Is(got, c.want) || took.Round(time.Second) != c.took {
+				t.Errorf("with a silence of %v: %v, after %v", c.silence, got, took)
+			}
+		}
+	})
+}
+
+func TestStoppedInstanceTellsClientsToTryAgain(t *testing.T) {
+	inWorld(t, topics{"in": 1}, oneTable, func(w *world) {
+		a := w.start()
+		w.OK(a.Stop())
+		response := httptest.NewRecorder()
+		apptest.Local(a.App.Handler()).ServeHTTP(response, httptest.NewRequest("GET", "http://localhost/stores/rows?key=k", nil))
+		if response.Code != http.StatusServiceUnavailable {
+			t.Errorf("status %d: %s", response.Code, response.Body)
 		}
 	})
 }
