@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/internal/instance/hotkeys"
@@ -98,10 +101,14 @@ func (t *Task) keySerde(input int) any {
 // hotNotice says that one key makes a task do more work than others. isInternal is set if kolk
 // writes the topic.
 func hotNotice(task string, k report.HotKey, isInternal bool) notice.Notice {
+	key := spelling.Unquoted(k.Key)
+	if key == "" || strings.ContainsFunc(key, func(r rune) bool { return !unicode.IsPrint(r) || r == utf8.RuneError }) {
+		key = k.Key // programs print the notices of Health as they are
+	}
 	n := notice.Notice{
 		Kind: notice.HotKey, Task: task, Subject: "task " + task,
 		Problem: fmt.Sprintf("%.0f %% of its records have the key %s of topic %s, so it has more to do than other tasks, "+
-			"and more instances do not help", 100*k.Share, spelling.Unquoted(k.Key), k.Topic),
+			"and more instances do not help", 100*k.Share, key, k.Topic),
 		Remedy: "if a Count or Reduce reads the topic, give its GroupBy the option topology.HotKeys; " +
 			"leave the key out with Filter if nobody needs it",
 	}

@@ -188,7 +188,7 @@ func (f *facts) readOffsets(ctx context.Context, c *admin.Client) error {
 	for _, o := range committed {
 		if of := f.partitions[o.Topic]; of != nil {
 			left := from(o.Topic, o.Partition, o.Next)
-			left.committed, left.lost = &o.Next, o.Meta.Lost
+			left.committed, left.meta = &o.Next, o.Meta
 			if o.Meta.PartitionTime >= 0 {
 				left.at = time.UnixMilli(o.Meta.PartitionTime)
 			}

@@ -49,7 +49,7 @@ type span struct {
 	at        time.Time // event time at the committed offset
 	lag       int64
 	isUnknown bool // the brokers have not told the lag
-	lost      map[string]meta.Lost
+	meta      meta.Meta
 }
 
 // status combines the facts. command returns the command line of a verb.
@@ -61,6 +61,11 @@ func (f *facts) status(command func(...string) string) *Status {
 	s.LagUnknown = len(s.Tasks) == 0 || slices.ContainsFunc(s.Tasks, func(t Task) bool { return t.LagUnknown })
 	for _, t := range s.Tasks {
 		s.Rate, s.Lag, s.LagSeconds = s.Rate+t.Rate, s.Lag+t.Lag, max(s.LagSeconds, t.LagSeconds)
+		s.LostUnknown = s.LostUnknown || t.LostUnknown
+	}
+	for name, dropped := range f.globalDrops() {
+		addNode(s.Nodes, name, NodeStats{Dropped: dropped})
+		s.LostUnknown = s.LostUnknown || s.Nodes[name].Lost > 0 // a global table commits no totals
 	}
 	for _, m := range f.members {
 		s.Instances = append(s.Instances, m.instance(s.Tasks))
@@ -83,6 +88,23 @@ func (f *facts) status(command func(...string) string) *Status {
 	s.Attention = attention(f, s, command)
 	s.State = f.state(s)
 	return s
+}
+
+// globalDrops returns the drops of global tables, by node and reason. Each instance reads the whole
+// topic, so a sum would count a record several times.
+func (f *facts) globalDrops() map[string]map[string]int64 {
+	most := make(map[string]map[string]int64)
+	for _, m := range f.members {
+		for name, dropped := range m.report.GlobalDrops {
+			if most[name] == nil {
+				most[name] = make(map[string]int64)
+			}
+			for reason, n := range dropped {
+				most[name][reason] = max(most[name][reason], n)
+			}
+		}
+	}
+	return most
 }
 
 // lostIn adds up the totals of tasks.
@@ -222,7 +244,7 @@ func (f *facts) tasks() (out []Task) {
 func (f *facts) place(all map[rebalance.TaskID]Task) map[rebalance.TaskID][]Standby {
 	for _, m := range f.members {
 		state := "unknown"
-		if m.report.Instance.State == "joining" { // it has lost its membership, and the tasks with it
+		if m.report.Instance.State == "joining" && m.report.WasAssigned { // it has lost its membership, and the tasks with it
 			state = "closed"
 		}
 		for _, id := range m.Tasks {
@@ -271,6 +293,7 @@ func (f *facts) withOffsets(t Task, topics ...string) Task {
 	isMeasured := len(t.Inputs) > 0
 	keepsUp := float64(t.Lag) < 5*t.Rate
 	t.LagUnknown = f.kafkaErr != nil
+	var isLong, hasRemarks bool
 	for _, topic := range topics {
 		if of := f.partitions[topic]; !keepsUp && (of[t.Partition].isUnknown || len(of) == 0 && f.offsetsErr != nil) {
 			t.LagUnknown = true
@@ -278,14 +301,17 @@ func (f *facts) withOffsets(t Task, topics ...string) Task {
 		if _, ok := f.partitions[topic][t.Partition]; ok && !isMeasured {
 			t.Inputs = append(t.Inputs, Input{Topic: topic})
 		}
-		if lost := f.partitions[topic][t.Partition].lost; len(lost) > 0 { // only one input has them
+		m := f.partitions[topic][t.Partition].meta
+		isLong, hasRemarks = isLong || m.IsLong(), hasRemarks || len(m.Writes)+len(m.Lost) > 0
+		if len(m.Lost) > 0 { // only one input has them
 			t.Lost = make(map[string]Lost)
-			for reason, total := range lost {
+			for reason, total := range m.Lost {
 				t.Lost[reason] = Lost{total.Records, printable(time.UnixMilli(total.Last))}
 			}
 			delete(t.Lost, meta.Redated)
 		}
 	}
+	t.LostUnknown = isLong && !hasRemarks // long metadata leaves the totals out
 	var lag int64
 	for i := range t.Inputs {
 		in := &t.Inputs[i]

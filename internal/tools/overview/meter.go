@@ -180,7 +180,7 @@ func (m *meter) complete(r *instanceReport, snapshot func() report.Snapshot) {
 	previous, current := m.periods[len(m.periods)-1], m.since(w)
 	seconds := previous.seconds + current.seconds
 	r.Instance.Detail, r.Nodes = "full", make(map[string]NodeStats)
-	r.Notices, r.Infos = w.Notices, w.Infos
+	r.Notices, r.Infos, r.WasAssigned = w.Notices, w.Infos, w.WasAssigned
 	r.Instance.Workers, r.Instance.CPUs = len(w.Workers), runtime.GOMAXPROCS(0)
 	for i := range r.Tasks {
 		t := &r.Tasks[i]
@@ -212,6 +212,12 @@ func (m *meter) complete(r *instanceReport, snapshot func() report.Snapshot) {
 		}
 		for name, n := range p.failures {
 			addNode(r.Nodes, name, NodeStats{RecentFailures: n})
+		}
+	}
+	r.GlobalDrops = make(map[string]map[string]int64)
+	for _, g := range w.Globals {
+		if len(g.Dropped) > 0 {
+			r.GlobalDrops[g.Table.Node.Name] = g.Dropped
 		}
 	}
 	for i, g := range r.Globals {

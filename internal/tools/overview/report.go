@@ -32,8 +32,11 @@ type instanceReport struct {
 	Slipping        []string             `json:"slipping"`     // tasks whose lag grows, in records or in time
 	DeadLetters     []string             `json:"dead_letters"` // topics
 	Gone            []Instance           `json:"gone"`
-	Copies          map[string]Copy      `json:"copies,omitempty"`  // by task
-	Sorting         map[string]string    `json:"sorting,omitempty"` // as in Status
+	Copies          map[string]Copy      `json:"copies,omitempty"`      // by task
+	Sorting         map[string]string    `json:"sorting,omitempty"`     // as in Status
+	WasAssigned     bool                 `json:"was_assigned,omitzero"` // see report.Snapshot
+
+	GlobalDrops map[string]map[string]int64 `json:"global_drops,omitempty"` // by node and reason
 }
 
 // Marshal returns the JSON of a type of this package. Keys may have any bytes.

@@ -30,7 +30,7 @@ type Status struct {
 	Pending []Pending `json:"pending,omitzero"` // of the tasks without lag
 
 	Lost        map[string]Lost   `json:"lost,omitempty"`        // of all tasks, by reason
-	LostUnknown bool              `json:"lost_unknown,omitzero"` // Kafka has not told all totals
+	LostUnknown bool              `json:"lost_unknown,omitzero"` // Lost may lack some records
 	Sorting     map[string]string `json:"sorting,omitempty"`     // the input of each sorting topic
 }
 
@@ -101,7 +101,8 @@ type Task struct {
 	HotKeys      []HotKey         `json:"hot_keys"`
 	LargeEntries []LargeEntry     `json:"large_entries"`
 	Dropped      map[string]int64 `json:"dropped"`
-	Lost         map[string]Lost  `json:"lost,omitempty"` // by reason; committed, so also of former owners
+	Lost         map[string]Lost  `json:"lost,omitempty"`        // by reason; committed, so also of former owners
+	LostUnknown  bool             `json:"lost_unknown,omitzero"` // its offsets may have had no room for Lost
 
 	// These are as in Health. Earlier releases do not report them.
 	LargeKeys              []LargeKey `json:"large_keys,omitzero"`

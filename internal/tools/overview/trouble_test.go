@@ -97,7 +97,7 @@ func TestTextsHaveTheAliasOfANodeAndFieldsItsName(t *testing.T) {
 		var s overview.Status
 		app.get("status", &s)
 		if a, n := s.Attention[0], s.Nodes[name]; a.Node != name || !strings.HasPrefix(a.Subject, "operator join-plans (") ||
-			n.Alias != "join-plans" || n.Lost != 20 {
+			n.Alias != "join-plans" || n.Lost != 20 || s.LostUnknown {
 			w.T.Errorf("%+v, %+v", a, n)
 		}
 		w.Send("in", "known=1")
@@ -246,4 +246,37 @@ func TestNoTaskRunsWithoutABroker(t *testing.T) {
 			t.Errorf("the task was %v, and Health has %+v", states, h.Tasks)
 		}
 	})
+}
+
+func TestDropsWithoutTotalsAreNotDenied(t *testing.T) {
+	numbers := topology.NewTopic("in", serde.String(), serde.Int64())
+	for name, declare := range map[string]func(*topology.Builder){
+		"global table": func(b *topology.Builder) {
+			b.GlobalTable("rows", numbers, store.FiniteKeys(10), topology.OnError(topology.Skip))
+			b.Stream(texts("other")).To(texts("out"))
+		},
+		"long metadata": func(b *topology.Builder) {
+			grouped := b.Stream(numbers).GroupByKey()
+			for i := range 425 {
+				grouped.Count(fmt.Sprint("count", i), store.TTL(time.Duration(1+i)*time.Hour))
+			}
+		},
+	} {
+		apptest.Run(t, map[string]int32{"in": 1, "other": 1, "out": 1}, func(w *apptest.World) {
+			b := topology.NewUnordered()
+			declare(b)
+			app := start(w, b)
+			w.Send("in", "a=12345678", "b=no number")
+			w.Wait(5 * time.Second)
+			var s overview.Status
+			app.get("status", &s)
+			var byNode int64
+			for _, n := range s.Nodes {
+				byNode += n.Lost
+			}
+			if len(s.Lost) > 0 || !s.LostUnknown || byNode != 1 {
+				t.Errorf("%s: the totals are %v, unknown: %v, and the nodes have lost %d", name, s.Lost, s.LostUnknown, byNode)
+			}
+		})
+	}
 }

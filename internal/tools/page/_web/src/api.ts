@@ -116,6 +116,7 @@ export interface Task {
   large_entries: Array<LargeEntry>;
   dropped: Record<string, number>;
   lost?: Record<string, Lost>;
+  lost_unknown?: boolean;
   large_keys?: Array<LargeKey>;
   disk_bytes?: number;
   restore_forecast_seconds?: number;

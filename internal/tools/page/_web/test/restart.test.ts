@@ -179,7 +179,7 @@ test("without a broker, no task is said to run", async () => {
   await says(tiles, "Tasks running 0 of 12", /Failed or dropped – not known/);
   await audit(page, "Killed broker");
   await show(page, "Dead letters");
-  await says(card(page, "Failed or dropped"), "Kafka has the totals, and has not told them.");
+  await says(card(page, "Failed or dropped"), "not all totals are known", "Kafka has not told them");
   await show(page, "Tasks");
   await eventually(async () => assert.match(readFileSync(a.log, "utf8"), /all tasks are closed/));
   // One answer may be under way, and another one cached.

@@ -131,9 +131,9 @@ function Totals({ status }: { status: Status }) {
     tasks: status.tasks.filter((task) => task.lost?.[reason]),
   }));
   const note = status.lost_unknown ? (
-    <Badge tone="warning">not known for all tasks</Badge>
+    <Badge tone="warning">not all totals are known</Badge>
   ) : (
-    "in all, also before restarts"
+    "also before restarts, since the last reset or restored savepoint"
   );
   return (
     <Card title="Failed or dropped" note={note}>
@@ -141,7 +141,11 @@ function Totals({ status }: { status: Status }) {
         name="totals"
         id={(r) => r.reason}
         rows={rows}
-        empty={status.lost_unknown ? "Kafka has the totals, and has not told them." : "No task has lost a record."}
+        empty={
+          status.lost_unknown
+            ? "Kafka has not told them, or does not have them. See the drops by node."
+            : "No task has lost a record."
+        }
         columns={[
           { title: "Reason", value: (r) => r.reason },
           { title: "Records", value: (r) => r.records, format: count },

@@ -90,10 +90,14 @@ function LostTile({ status }: { status: Status }) {
   const totals = Object.values(status.lost ?? {});
   const last = Math.max(...totals.map((total) => Date.parse(total.last)));
   const age = duration(Math.max(1, Math.round((Date.parse(status.at) - last) / 1000)));
-  const records = sum(totals, (total) => total.records);
+  const live = status.lost_unknown ? sum(Object.values(status.nodes), (node) => node.lost ?? 0) : 0;
+  const records = Math.max(
+    live,
+    sum(totals, (total) => total.records),
+  );
   return (
     <Tile title="Failed or dropped" value={atLeast(records, status.lost_unknown, compact)} href={link("dead-letters")}>
-      {status.lost_unknown ? "not known for all tasks" : records ? `in all, the last ${age} ago` : "records, in all"}
+      {status.lost_unknown ? "not known in full" : records ? `in all, the last ${age} ago` : "records, in all"}
     </Tile>
   );
 }
