@@ -10,6 +10,7 @@ export const count = known(whole.format);
 export const compact = known(rough.format);
 export const percent = known((share) => `${Math.floor(share * 100 + 1e-9)}%`);
 export const rate = known((n) => `${n > 0 && n < 0.1 ? "<0.1" : compact(Math.round(n * 10) / 10)}/s`);
+export const entryCount = (n: number | null | undefined) => (n === 1 ? "1 entry" : `${compact(n)} entries`);
 export const plural = (n: number, noun: string) => `${count(n)} ${noun}${n === 1 ? "" : "s"}`;
 
 /** A value that is not known may still have a lower bound. */

@@ -1,6 +1,6 @@
 import { useLayoutEffect, useRef } from "preact/hooks";
 import type { Node, Status, Topology } from "../api";
-import { atLeast, compact, plural, rate, sum } from "../format";
+import { atLeast, compact, entryCount, plural, rate, sum } from "../format";
 import { route } from "../route";
 import { heldOf, matches, nodeLink, statsOf, storeOf, troubleOf } from "./Details";
 import type { Edge } from "./fold";
@@ -167,7 +167,7 @@ function topicFlow(status: Status, { nodes, edges }: Topology, topic: Node) {
 }
 
 function caption(status: Status, { node, parts }: Placed) {
-  if (node.kind === "store") return `${compact(storeOf(status, node)?.entries)} entries`;
+  if (node.kind === "store") return entryCount(storeOf(status, node)?.entries);
   const stats = statsOf(status, node);
   if (!stats) return false;
   if (node.kind === "database")
@@ -177,5 +177,5 @@ function caption(status: Status, { node, parts }: Placed) {
     return `watermark ${status.at.startsWith(day) ? `${stats.watermark.slice(11, 19)}Z` : day}`;
   }
   const stores = parts.flatMap((part) => storeOf(status, part) ?? []);
-  return stores.length > 0 && `${compact(sum(stores, (store) => store.entries))} entries`;
+  return stores.length > 0 && entryCount(sum(stores, (store) => store.entries));
 }

@@ -56,8 +56,8 @@ function FrequentKeys({ status, topology }: Props) {
         empty="No key has even 1% of the records of its task."
         columns={[
           key,
-          rowsIn<(typeof rows)[number]>(topology, (store, r) => store.keyed_by?.includes(r.topic)),
           { title: "Share of its task", value: (r) => r.share, cell: (r) => <Meter share={r.share} /> },
+          rowsIn<(typeof rows)[number]>(topology, (store, r) => store.keyed_by?.includes(r.topic)),
           { title: "Rate of the task", value: (r) => r.task.rate, format: rate },
           { title: "Topic", value: (r) => r.topic },
           ...taskColumns(status),

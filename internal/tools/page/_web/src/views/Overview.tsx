@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import type { Status, Task } from "../api";
-import { atLeast, bytes, compact, count, duration, rate, sum, unknown } from "../format";
+import { atLeast, bytes, compact, count, duration, entryCount, rate, sum, unknown } from "../format";
 import { link } from "../route";
 import { Attention } from "./Attention";
 import { incomplete, runs, type ViewProps } from "./common";
@@ -61,7 +61,7 @@ function Tiles({ status }: { status: Status }) {
         {standbys.length ? `${warm} of ${standbys.length} standbys warm` : "no standbys"}
       </Tile>
       <Tile title="State" value={atLeast(size, Boolean(gap), bytes)} href={link("stores")}>
-        {gap ?? `${compact(sum(stores, (store) => store.entries))} entries`}
+        {gap ?? entryCount(sum(stores, (store) => store.entries))}
       </Tile>
       <RestoreTile status={status} />
       <LostTile status={status} />
