@@ -63,13 +63,18 @@ test("a join that drops is marked, and has one name in picture, notice and log",
   await marks(".node.warning", "join-plans");
   await says(picture, "900 dropped");
   await page.locator("header.top.warning").waitFor();
-  await audit(page, "Dropping");
-  await takeReadmePicture();
-  await choose("join-plans");
-  await says(card(page, "join-plans"), "found no row", "Kind join", "no_row: 900", /In metrics KSTREAM-JOIN-\d+/);
-  await audit(page, "Dropping node");
   await show(page, "Overview");
   await says(page.locator("main"), "operator join-plans (main.go:", "Failed or dropped 900");
+  await show(page, "Topology");
+  await choose("join-plans");
+  await says(card(page, "join-plans"), "found no row", "Kind join", "no_row: 900", /In metrics KSTREAM-JOIN-\d+/);
+  // Audits come last: on a busy machine, they outlast the warning.
+  await audit(page, "Dropping node");
+  await show(page, "Topology");
+  await card(page, "join-plans").waitFor({ state: "hidden" });
+  await takeReadmePicture();
+  await audit(page, "Dropping");
+  await show(page, "Overview");
   assert.match(readFileSync(log, "utf8"), /operator join-plans/);
   assert.doesNotMatch(readFileSync(log, "utf8"), /KSTREAM/);
 });
