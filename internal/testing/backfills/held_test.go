@@ -48,3 +48,32 @@ func TestBackfillRefusesWhileAWrongRecordIsHeld(t *testing.T) {
 		})
 	}
 }
+
+// The old build has stored a wrong price. The next order would make the total wrong again.
+func TestBackfillRefusesWhileAJoinedTableIsWrong(t *testing.T) {
+	inWorld(t, "prices", func(b build) {
+		percent := map[bool]int{true: 10, false: 15}[b.isOld]
+		prices := b.Stream(topology.JSONTopic[int]("prices")).MapValues(func(cents int) int { return cents * percent / 100 }).
+			ToTable("fees", few)
+		b.Stream(topology.JSONTopic[int]("orders")).JoinTable(prices, func(n, fee int) int { return n * fee }).
+			GroupByKey().Reduce("owed", few, func(sum, fee int) int { return sum + fee }).To(topology.JSONTopic[int]("owed"))
+	}, func(w *world) {
+		for _, topic := range []string{"prices", "orders", "owed"} {
+			w.Create(topic, 1)
+		}
+		send := func(topic, value string) {
+			w.Send(topic, "ann="+value)
+			w.Wait(5 * time.Second)
+		}
+		w.deploy(true)
+		send("prices", "1000")
+		send("orders", "1")
+		w.deploy(false)
+		w.exits(verbs.Negative, execute+"owed", `store "fees" upstream has other rows`)
+		w.exits(0, execute+"fees owed")
+		send("orders", "1")
+		if all := w.Read("owed"); string(all[len(all)-1].Value) != "300" {
+			t.Errorf("the total is %s, want 300", all[len(all)-1].Value)
+		}
+	})
+}

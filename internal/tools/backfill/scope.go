@@ -55,7 +55,7 @@ func (s *scope) extendUpstream(g *graph.Graph, ends []*graph.Node) {
 		ends = s.Nodes
 	}
 	s.upstream = s.Upstream(nil, ends...)
-	s.findStores(g, ends)
+	s.findStores(g)
 }
 
 func filter[T any](all []T, keeps func(T) bool) []T {
@@ -66,14 +66,7 @@ func overlap(a, b []*graph.Node) bool {
 	return slices.ContainsFunc(a, func(n *graph.Node) bool { return slices.Contains(b, n) })
 }
 
-func (s *scope) findStores(g *graph.Graph, ends []*graph.Node) {
-	// A table in which a stream only looks up rows takes nothing back later, so it may differ.
-	feeding := graph.Walk(func(n *graph.Node) []*graph.Node {
-		if n.LooksUpRows {
-			return s.records.Before[n]
-		}
-		return s.Before[n]
-	}, ends...)
+func (s *scope) findStores(g *graph.Graph) {
 	s.stores = nil
 	for _, sub := range g.UpstreamFirst() {
 		for _, d := range sub.Stores {
@@ -82,7 +75,7 @@ func (s *scope) findStores(g *graph.Graph, ends []*graph.Node) {
 			isTable := slices.ContainsFunc(x.nodes, (*graph.Node).SendsUpdates) && !d.Layout.IsInternal
 			x.isOfProcessor = !slices.ContainsFunc(x.nodes, func(n *graph.Node) bool { return !n.IsProcessor })
 			hasPlainLog := d.Source == "" && d.Layout.Form != state.ByVersion
-			isCompared := (isTable || x.isOfProcessor || x.holdsRecords()) && hasPlainLog && overlap(x.nodes, feeding)
+			isCompared := (isTable || x.isOfProcessor || x.holdsRecords()) && hasPlainLog && overlap(x.nodes, s.upstream)
 			if s.isWhole {
 				x.isReplaced = d.Source == "" && !d.Layout.HasContributions
 			}
