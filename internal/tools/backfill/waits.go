@@ -35,8 +35,12 @@ func (o Options) longerPause() time.Duration {
 	return (o.longestWait() + max(o.MaxPause, leastPause)).Round(time.Second)
 }
 
-// transactionTimeout leaves the waits out of a long MaxPause, which the brokers would refuse.
+// transactionTimeout leaves the waits out of a long MaxPause, which the brokers would refuse. With
+// All, most of the pause is for the savepoint.
 func (o Options) transactionTimeout() time.Duration {
+	if o.All {
+		return min(o.MaxPause, longestTransaction)
+	}
 	return min(o.MaxPause, max(o.MaxPause-o.longestWait(), longestTransaction))
 }
 

@@ -23,7 +23,12 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
-const defaultBackfillPause = 2 * time.Minute
+const (
+	defaultBackfillPause = 2 * time.Minute
+	// defaultRepairPause is for --all, whose pause grows with all state, and lasts until its restore
+	// anyway. The brokers allow no longer transaction by default.
+	defaultRepairPause = 15 * time.Minute
+)
 
 type backfillVerb struct {
 	*Env
@@ -40,6 +45,9 @@ func backfillCommand(e *Env) *cobra.Command {
 		Args: cobra.ArbitraryArgs, Annotations: needsTopology,
 		RunE: func(cmd *cobra.Command, stores []string) error {
 			v.o.Stores = stores
+			if v.o.All && !cmd.Flags().Changed("max-pause") {
+				v.o.MaxPause = defaultRepairPause
+			}
 			err := v.backfill(cmd.Context())
 			if errors.Is(err, recompute.ErrCannotTell) {
 				return exitError{err, Negative}
@@ -58,7 +66,8 @@ func backfillCommand(e *Env) *cobra.Command {
 		"send this `topic` the past events and final results that it lacks, or has with another value")
 	f.StringVar(&v.o.Save, "save", "", "write the savepoints below this `directory` (default .)")
 	f.BoolVar(&v.noSave, "no-save", false, "write no savepoint of the old state")
-	f.DurationVar(&v.o.MaxPause, "max-pause", defaultBackfillPause, "give up, and resume, if the pause takes longer")
+	f.DurationVar(&v.o.MaxPause, "max-pause", defaultBackfillPause,
+		"give up, and resume, if the pause takes longer; with --all, the default is 15m")
 	return cmd
 }
 

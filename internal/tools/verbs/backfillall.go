@@ -80,7 +80,7 @@ func (v *backfillVerb) suggestPastEvents(p *backfill.Plan) {
 	if v.o.AllowsErasedHistory {
 		words = append(words, "--allow-erased-history")
 	}
-	if v.o.MaxPause != defaultBackfillPause {
+	if v.o.MaxPause != defaultRepairPause {
 		add("--max-pause", v.o.MaxPause.String())
 	}
 	topics, command := strings.Join(more, ", "), v.Command(append(words, "--execute")...)
