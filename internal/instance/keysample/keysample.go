@@ -102,8 +102,8 @@ type sample struct {
 	// past has old keys that the application will not read. They prove nothing, since their producers
 	// may be gone, but stores may have them.
 	past graph.HashFit
-	// hasProven is set if the hashes of earlier runs were read with it.
-	hasProven bool
+	// pastErr is why the hashes of earlier runs could not be read with it.
+	pastErr error
 }
 
 // place is a partition of a topic.

@@ -52,6 +52,7 @@ type watched struct {
 	id    groupID
 	shape shape
 	producers
+	pastErr      error // why the control topic could not be read, if another try may succeed
 	isRemembered bool // the control topic was read
 	isUnsaved    bool // it lacks the latest proven hash
 	isSuspect    bool // the last sample had keys that the topology does not declare
@@ -108,7 +109,8 @@ func (s *Sampler) Hash(topic string) (_ graph.KeyHash, isSure bool) {
 	return hash, isSure && w.isRemembered
 }
 
-// Place returns the hash with which to write to an undeclared topic. It fails as Await does.
+// Place returns the hash with which to write to an undeclared topic. It fails as Await does, and
+// while the hashes of earlier runs cannot be read: a guess could part keys from their state.
 func (s *Sampler) Place(ctx context.Context, topic string) (graph.KeyHash, error) {
 	if err := s.Await(ctx, topic); err != nil {
 		return graph.Java, err
@@ -116,8 +118,12 @@ func (s *Sampler) Place(ctx context.Context, topic string) (graph.KeyHash, error
 	hash, _ := s.Hash(topic)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.ofTopic(topic).isSentTo = true
-	return hash, nil
+	w := s.ofTopic(topic)
+	w.isSentTo = true
+	if w.pastErr != nil {
+		s.begin(w, 0) // for the caller's next try
+	}
+	return hash, w.pastErr
 }
 
 // Await samples a topic unless its hash is known. While several hashes fit, it does so every ten
@@ -333,7 +339,11 @@ func (s *Sampler) begin(w *watched, atLeast int64) *reading {
 			w.remember(proven, found.past)
 		}
 		// After a failed read, the next sample tries again.
-		w.isRemembered = !needsPast || !g.isUndeclared() || found.hasProven
+		w.isRemembered = !needsPast || !g.isUndeclared() || found.pastErr == nil
+		w.pastErr = nil
+		if cluster.IsTemporary(found.pastErr) {
+			w.pastErr = found.pastErr
+		}
 		isNews := w.add(found.keys)
 		w.isUnsaved = w.isUnsaved || isNews && g.isUndeclared()
 		w.hasSample, w.isSuspect = true, isSuspect
@@ -369,10 +379,12 @@ func (s *Sampler) read(
 	if found == nil || !needsPast {
 		return found, nil, err
 	}
-	proven, err = control.ReadHashes(ctx, s.c, g.users())
-	found.hasProven = err == nil
-	if err != nil {
-		s.c.Log.Debug("cannot read the partitioners of earlier runs", "topics", g.users(), "error", err)
+	// A partition without a leader may have used up the time of the sample.
+	ctx, cancel = context.WithTimeout(s.ctx, sampleWithin)
+	defer cancel()
+	proven, found.pastErr = control.ReadHashes(ctx, s.c, g.users())
+	if found.pastErr != nil {
+		s.c.Log.Debug("cannot read the partitioners of earlier runs", "topics", g.users(), "error", found.pastErr)
 	}
 	return found, proven, nil
 }

@@ -10,7 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/cluster"
@@ -168,6 +171,30 @@ func TestPartitionerIsRememberedWhenRetentionHasEmptiedTheInput(t *testing.T) {
 		_, err = w.Admin.DeleteRecords(w.T.Context(), ends.Offsets())
 		w.OK(err)
 		a = w.start()
+		for i := range 10 {
+			w.expect(a, w.send(a, in, customer(i), "sent"), customer(i), customer(i)+"+sent")
+		}
+	})
+}
+
+func TestSendWritesNothingWhileItsPartitionerCannotBeRead(t *testing.T) {
+	inWorld(t, shopTopics, collecting(in), func(w *world) {
+		w.write(python, "in", customers)
+		a := w.start()
+		w.Wait(5 * time.Second)
+		w.OK(a.Stop())
+		ends, err := w.Admin.ListEndOffsets(w.T.Context(), "in")
+		w.OK(err)
+		_, err = w.Admin.DeleteRecords(w.T.Context(), ends.Offsets())
+		w.OK(err)
+		a = w.start()
+		outage := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.ListOffsets}, Topic: "app-control-topic",
+			Err: kerr.LeaderNotAvailable, Count: -1})
+		if _, err := a.App.Send(w.T.Context(), in, customer(0), "lost"); err == nil {
+			t.Error("Send has guessed a partition")
+		}
+		outage.Remove()
+		w.Wait(30 * time.Second)
 		for i := range 10 {
 			w.expect(a, w.send(a, in, customer(i), "sent"), customer(i), customer(i)+"+sent")
 		}
