@@ -270,3 +270,32 @@ func TestDualRunCatchesUpWithAQuietInput(t *testing.T) {
 		})
 	}
 }
+
+// By its timestamp, the first record of the backlog seems to have just come.
+func TestDualRunSeesTheBacklogBehindAFutureDate(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
+		released := make(chan struct{})
+		shop := binaryOf(w.World, "shop", func() *topology.Builder {
+			b := topology.New()
+			judgedIn(b).MapValues(func(v string) string {
+				if v == "held" {
+					<-released
+				}
+				return v
+			}).To(migrateTopic("out"))
+			return b
+		})
+		_, stop := shop.start()
+		defer stop()
+		shop.ok("dualrun", "start", "v2", "--execute")
+		_, stopNext := shop.start("run", "--application", dualrunName)
+		defer stopNext()
+		defer close(released)
+		w.SendAtOnce(&kgo.Record{Topic: "in", Value: []byte("x")})
+		w.Wait(10 * time.Second)
+		w.SendAtOnce(&kgo.Record{Topic: "in", Value: []byte("held"), Timestamp: time.Now().Add(50 * time.Minute)},
+			&kgo.Record{Topic: "in", Value: []byte("x")})
+		w.Wait(5 * time.Second)
+		shop.exits(verbs.Failed, "dualrun", "compare", "v2", "--execute", "--wait", "5s").says("2 offsets behind")
+	})
+}
