@@ -76,7 +76,7 @@ func (f *Flow) through(x thinned, n *Node) thinned {
 	merges := n.Sends == Events && len(n.Parents) > 1
 	isToTable := n.ReplacesRows && !n.NeedsWholeTopic
 	switch {
-	case n.TakesEvents(), n.IsProcessor, f.StoreOf(n).Layout.Form == state.ByVersion:
+	case f.NeedsEachRecord(n):
 		need(EachRecord)
 	case n.ShowsChanges, n.Order == ClockOrder, n.Sends == Events && n.Keys == OtherKeys:
 		need(UpToFunction)
@@ -92,6 +92,11 @@ func (f *Flow) through(x thinned, n *Node) thinned {
 	x.Node, x.isStream = n, x.isStream && !n.SendsUpdates()
 	x.hasOtherUpdates = x.hasOtherUpdates || combinesRows || n.ComparesRows
 	return x
+}
+
+// NeedsEachRecord reports whether a node itself needs EachRecord of what it gets.
+func (f *Flow) NeedsEachRecord(n *Node) bool {
+	return n.TakesEvents() || n.IsProcessor || f.StoreOf(n).Layout.Form == state.ByVersion
 }
 
 // mayDelete reports whether the table before a node may delete a row.

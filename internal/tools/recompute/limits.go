@@ -143,7 +143,7 @@ func (r *Reach) follow(from *graph.Node, first lack, visit func(*graph.Node, lac
 
 // through returns the lack in the results of a node, for a lack in its records or rows.
 func (r *Reach) through(n *graph.Node, l lack) lack {
-	if l.keepsLast && !n.TakesEvents() && !n.IsProcessor {
+	if l.keepsLast && !r.NeedsEachRecord(n) {
 		return l
 	}
 	l.keepsLast = false
