@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -238,8 +239,8 @@ func (j *judge) judgeAccountsOf(n *node, sent map[*node][]rec, kept []Kept) erro
 	return gravest(errs...)
 }
 
-// mayPairAt reports whether a kept record may have given a pair of some time upstream of a node. Out
-// of order, its pairs have several times, and it is kept only once, with the time of the first.
+// mayPairAt reports whether a kept record may have given a pair of some time upstream of a node. If
+// later records have come before it, its pairs have their times, and it is kept only for the first.
 func (j *judge) mayPairAt(n *node, k Kept, at int64) bool {
 	var reach int64
 	for _, p := range n.upstream()[1:] {
@@ -248,10 +249,17 @@ func (j *judge) mayPairAt(n *node, k Kept, at int64) bool {
 		}
 	}
 	topic, _, _ := k.origin()
-	isCause := func(r Record) bool {
-		return r.Topic == topic && bytes.Equal(r.Value, k.Value) && r.Time <= at && at-r.Time <= reach
+	newest := int64(math.MinInt64)
+	for _, b := range j.Bursts {
+		for _, r := range b.Records {
+			isKept := r.Topic == topic && bytes.Equal(r.Value, k.Value)
+			if isKept && r.Time < at && at <= min(r.Time+reach, newest) {
+				return true
+			}
+			newest = max(newest, r.Time)
+		}
 	}
-	return reach > 0 && slices.ContainsFunc(j.Bursts, func(b Burst) bool { return slices.ContainsFunc(b.Records, isCause) })
+	return false
 }
 
 // judgeAccount demands that the records of an item add up.

@@ -112,7 +112,8 @@ func (c *Case) compactionOf(topic string) func(Record) bool {
 }
 
 // harmOf returns what a node has needed at least, given its results with and without compaction.
-func harmOf(n *node, whole, thinned map[string][]string) graph.History {
+// missing is the harm of a missing row.
+func harmOf(n *node, whole, thinned map[string][]string, missing graph.History) graph.History {
 	if !n.out.isTable() {
 		for key, values := range thinned {
 			if slices.ContainsFunc(values, func(v string) bool { return !slices.Contains(whole[key], v) }) && !n.mayShowRows() {
@@ -128,7 +129,7 @@ func harmOf(n *node, whole, thinned map[string][]string) graph.History {
 		}
 	}
 	if len(got) < len(want) {
-		return graph.PastGroups
+		return missing
 	}
 	return graph.LastRecord
 }
@@ -160,7 +161,11 @@ func TestHistoryNeededCoversWhatCompactionChanges(t *testing.T) {
 				if sink == nil || !slices.Contains(f.Downstream(nil, in.Node), sink) {
 					continue
 				}
-				answer, harm := f.HistoryNeeded(in.Node, sink), harmOf(n, whole[n.output()], thinned[n.output()])
+				missing := graph.LastChosen
+				if slices.ContainsFunc(f.Upstream(nil, sink), func(m *graph.Node) bool { return m.KeepsEmptyGroups }) {
+					missing = graph.PastGroups
+				}
+				answer, harm := f.HistoryNeeded(in.Node, sink), harmOf(n, whole[n.output()], thinned[n.output()], missing)
 				isShown[answer] = isShown[answer] || harm > graph.LastRecord
 				// What is made of empty groups may have any other value.
 				followsGroups := answer == graph.PastGroups &&
