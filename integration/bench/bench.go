@@ -153,6 +153,7 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 			return nil, err
 		}
 		base.suffix = contract.Defaults
+		base.scenarios = slices.DeleteFunc(slices.Clone(scenarios), isTimed) // releases up to 0.7.0 cannot build them
 		contenders = append(contenders, base)
 	}
 	cluster, err := kafka.LaunchOrConnect(ctx, kafka.Config{Nodes: o.Nodes})
