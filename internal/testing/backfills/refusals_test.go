@@ -78,6 +78,7 @@ func TestOtherMissingHistory(t *testing.T) {
 		in.GroupByKey().Count("s", few)
 		in.ToTable("latest", few).GroupBy(regrouped).Count("groups", few)
 	}, func(w *world) {
+		w.isOrdered = true // with NewUnordered, the table would keep a row whose tombstone has replaced it
 		w.Create("levels", 1, "cleanup.policy", "compact")
 		w.deploy(false)
 		for _, record := range []string{"a=1", "a=2", "a=3", "b=1"} {

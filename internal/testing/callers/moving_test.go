@@ -32,9 +32,16 @@ func TestRollingUpdateFailsNoQuery(t *testing.T) {
 		for i := range keys {
 			w.expect(asked, w.send(asked, in, strconv.Itoa(i), "v"), strconv.Itoa(i), "v")
 		}
-		w.Slow(kmsg.OffsetFetch, 300*time.Millisecond) // each task takes that long to open
-		reader := asked.App.Store(w.rows)
 		var isOver, hasWaited atomic.Bool
+		// A task that opens asks for its own offsets. Delaying the other requests too would queue them up.
+		w.Fake.ControlKey(int16(kmsg.OffsetFetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			if r.(*kmsg.OffsetFetchRequest).Groups[0].Topics != nil && !isOver.Load() {
+				w.Fake.SleepControl(func() { <-time.After(300 * time.Millisecond) })
+			}
+			return nil, nil, false
+		})
+		reader := asked.App.Store(w.rows)
 		var clients sync.WaitGroup
 		for i := range keys {
 			clients.Go(func() {

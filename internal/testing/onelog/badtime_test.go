@@ -227,7 +227,7 @@ func TestBackfillKeepsARecordThatWasNotAheadLive(t *testing.T) {
 		w.Wait(10 * second)
 		w.send(in, event{ID: "cash", At: w.at(minute)})
 		w.Wait(2 * minute)
-		w.verb(verbs.CannotTell, declare, "reconcile --store n")
+		commandtest.Words(t, w.verb(verbs.CannotTell, declare, "reconcile --store n")).Says("later than the declared delay")
 		commandtest.Words(t, w.verb(verbs.Negative, declare, "backfill n --no-save --execute")).Says("MaxAhead")
 		w.expect("card=1", "card=2", "cash=1")
 	})

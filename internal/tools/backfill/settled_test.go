@@ -10,7 +10,7 @@ import (
 
 func TestInstanceOfAnotherCommitIsRefused(t *testing.T) {
 	for builds, isRefused := range map[[2]string]bool{
-		{"commit a", "commit b"}: true, {"commit a", "commit a"}: false, {"", "commit b"}: false, {"commit a", ""}: false,
+		{"commit a", "commit b"}: true, {"commit a", "commit a"}: false, {"", "commit b"}: false, {"commit a", ""}: true,
 	} {
 		x := &execution{Plan: &Plan{o: Options{Build: builds[0]}, scope: new(scope)}, lease: new(pause.Lease)}
 		x.lease.Acks = []pause.Ack{{Reopens: true, Build: builds[1]}}

@@ -63,6 +63,7 @@ test("a join that drops is marked, and has one name in picture, notice and log",
   await marks(".node.warning", "join-plans");
   await says(picture, "900 dropped");
   await page.locator("header.top.warning").waitFor();
+  await takeReadmePicture();
   await show(page, "Overview");
   await says(page.locator("main"), "operator join-plans (main.go:", "Failed or dropped 900");
   await show(page, "Topology");
@@ -72,7 +73,6 @@ test("a join that drops is marked, and has one name in picture, notice and log",
   await audit(page, "Dropping node");
   await show(page, "Topology");
   await card(page, "join-plans").waitFor({ state: "hidden" });
-  await takeReadmePicture();
   await audit(page, "Dropping");
   await show(page, "Overview");
   assert.match(readFileSync(log, "utf8"), /operator join-plans/);
