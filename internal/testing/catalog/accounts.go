@@ -253,7 +253,7 @@ func (j *judge) mayPairAt(n *node, k Kept, at int64) bool {
 	for _, b := range j.Bursts {
 		for _, r := range b.Records {
 			isKept := r.Topic == topic && bytes.Equal(r.Value, k.Value)
-			if isKept && r.Time < at && at <= min(r.Time+reach, newest) {
+			if isKept && r.Time < newest && r.Time <= at && at <= min(r.Time+reach, newest) {
 				return true
 			}
 			newest = max(newest, r.Time)
