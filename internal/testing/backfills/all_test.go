@@ -604,3 +604,23 @@ func TestRestoreOfAllSurvivesAKillAtEachRequest(t *testing.T) {
 		w.exits(0, "reconcile")
 	})
 }
+
+// A reader that upserts ends with the old event that the repair has sent.
+func TestReconcileNamesTableForLastValuesAfterPastEvents(t *testing.T) {
+	inWorld(t, "changes", func(b build) {
+		b.Stream(usage).ToTable("last", few).Changes(func(_ string, c topology.Change[int64]) int64 { return *c.New }).
+			FilterValues(func(n int64) bool { return !b.isOld || n != 1 }).To(output[string, int64](b, ".finals"))
+	}, func(w *world) {
+		w.isOrdered = true
+		w.deploy(true)
+		for _, value := range []string{"1", "2"} {
+			w.SendAtOnce(&kgo.Record{Topic: "usage", Key: []byte("a"), Value: []byte(value)})
+			w.Wait(5 * time.Second)
+		}
+		w.deploy(false)
+		w.repair("--send-past app.finals")
+		w.exits(verbs.Negative, "reconcile", "app backfill --all --table app.finals`")
+		w.repair("--table app.finals")
+		w.exits(0, "reconcile --table app.finals")
+	})
+}

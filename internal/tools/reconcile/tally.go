@@ -20,6 +20,8 @@ type Result struct {
 	Notes   []string // guesses about the inputs
 	// WrongEvents has the topics of events or final results that differ.
 	WrongEvents []string
+	// WrongRows has those in which only the last values of keys do, as after past events were sent.
+	WrongRows []string
 	// IsRepairable is set if more differs than surplus events, which no command takes back.
 	IsRepairable bool
 	// LacksHistory is set if a repair must start from a savepoint.

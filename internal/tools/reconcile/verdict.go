@@ -186,8 +186,12 @@ func (f *facts) addReports(out *Result, tallies []*tally) {
 		}
 		f.addHints(t)
 		isRepairable := t.Missing+t.Different > 0 || t.Extra > 0 && !tallies[i].HasEvents
-		if isRepairable && tallies[i].HasEvents {
+		switch {
+		case !isRepairable || !tallies[i].HasEvents:
+		case t.HasEvents:
 			out.WrongEvents = append(out.WrongEvents, t.log)
+		default:
+			out.WrongRows = append(out.WrongRows, t.log)
 		}
 		lacksHistory := func(d doubt) bool { return d.kind == truncatedInput || d.kind == restored }
 		out.IsRepairable = out.IsRepairable || isRepairable

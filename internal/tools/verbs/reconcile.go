@@ -211,7 +211,7 @@ func (v *reconcileVerb) advice(e *Env, found reconcile.Result) string {
 	for _, topic := range found.WrongEvents {
 		args = append(args, "--send-past", topic)
 	}
-	for _, topic := range v.Tables {
+	for _, topic := range slices.Concat(v.Tables, found.WrongRows) {
 		args = append(args, "--table", topic)
 	}
 	return "If this build is right, deploy it, and repair the results with `" + e.Command(args...) + "`" + start + "."
