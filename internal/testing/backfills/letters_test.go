@@ -30,11 +30,16 @@ type letterShop struct {
 	hasHours     bool  // a windowed store downstream
 	lacksTotal   bool  // there is no store "s"
 	hasSink      bool  // beside the stores
+	isSorted     bool  // the orders pass a sorting topic
 	renames      bool  // the fix gives the failed operator another name
 }
 
 func (s *letterShop) declare(b build) {
-	orders, alwaysFails := b.Stream(usage), s.alwaysFails
+	input, customers := usage, topology.NewTopic("customers", serde.String(), serde.String())
+	if s.isSorted {
+		input, customers = usage.TimedByTimestamp(), customers.TimedByTimestamp()
+	}
+	orders, alwaysFails := b.Stream(input), s.alwaysFails
 	if s.repartitions {
 		orders = orders.Repartition("again")
 	}
@@ -46,7 +51,7 @@ func (s *letterShop) declare(b build) {
 			return n
 		}, topology.Named(fmt.Sprint("check-", b.isOld)))
 	}
-	prices := b.Table("prices", topology.NewTopic("customers", serde.String(), serde.String()), few)
+	prices := b.Table("prices", customers, few)
 	joined := orders.JoinTable(prices, func(n int64, price string) int64 {
 		if n == alwaysFails || b.isOld && n == 100 {
 			panic("too many")
@@ -74,6 +79,9 @@ func withLetter(t *testing.T, name string, s letterShop, body func(*letterShop))
 	inWorld(t, name, s.declare, func(w *world) {
 		s.world, w.isOrdered = w, true
 		w.now = w.now.Truncate(time.Hour)
+		if s.isSorted {
+			w.delay = 8 * time.Second
+		}
 		w.Create("dead", 1)
 		w.change = func(service *verbs.Service) { service.Config.OnProcessError = topology.DeadLetter("dead") }
 		s.put("customers", "2")
@@ -149,6 +157,31 @@ func (s *letterShop) replayAsRelease7() {
 }
 
 const isCounted = `counts twice in "s", whose backfill has counted it: dismiss it`
+
+// The offsets of the input are past an order that waits to be sorted, and it fails only afterwards.
+func TestLetterOfARecordThatWasWaitingToBeSorted(t *testing.T) {
+	const isDoubted = `may count twice in "s"`
+	sendWaiting := func(s *letterShop, order string) {
+		s.exits(0, "dlq dismiss dead/0@0 --execute")
+		s.SendAtOnce(&kgo.Record{Topic: "usage", Key: []byte("tea"), Value: []byte(order)})
+		s.Wait(time.Second)
+	}
+	withLetter(t, "at the savepoint", letterShop{isSorted: true}, func(s *letterShop) {
+		s.deploy(true)
+		sendWaiting(s, "100")
+		start := s.save()
+		s.Wait(20 * time.Second)
+		s.deploy(false)
+		s.exits(0, execute+"s --start "+start)
+		s.replays("", 0, 202, isDoubted)
+	})
+	withLetter(t, "at the pause", letterShop{isSorted: true, alwaysFails: 7}, func(s *letterShop) {
+		sendWaiting(s, "7")
+		s.exits(0, execute+"s")
+		s.Wait(20 * time.Second)
+		s.replays("", 0, 202, isDoubted)
+	})
+}
 
 func TestLetterThatABackfillHasCountedIsHeldBack(t *testing.T) {
 	for name, shop := range map[string]letterShop{"input": {}, "repartition topic": {repartitions: true}} {

@@ -71,6 +71,9 @@ func (x *execution) writeNote(ctx context.Context, at recompute.Position) error 
 			saved, present = append(saved, start.Committed(n)), append(present, at[p])
 		}
 	}
+	if err := x.noteSorting(&note, at); err != nil {
+		return err
+	}
 	for i, s := range x.scope.replaced() {
 		if stamp := meta.BackfillStamp(s.Decl, saved); stamp > 0 {
 			note.Earlier[s.Full()] = stamp
@@ -91,6 +94,37 @@ func (x *execution) writeNote(ctx context.Context, at recompute.Position) error 
 		}
 	}
 	return note.Write(ctx, x.c.Cluster)
+}
+
+// noteSorting adds the records that were waiting to be sorted. The offsets of their input are past
+// them, but they can still fail, and their letters name those offsets.
+func (x *execution) noteSorting(note *backfilled.Note, at recompute.Position) (err error) {
+	for topic, in := range x.job.Inputs {
+		if in.Sorts == nil {
+			continue
+		}
+		var atStart, atPause map[int32]int64
+		if x.job.Saved(x.o.Start, topic) != nil {
+			atStart, err = x.job.FirstOrigins(topic, nil, x.o.Start)
+		}
+		if err == nil && !x.o.All { // else Note.Letters tells
+			atPause, err = x.job.FirstOrigins(topic, at, nil)
+		}
+		if err != nil {
+			return err
+		}
+		ranges := note.Inputs[in.Sorts.Name]
+		for n := range ranges {
+			r := &ranges[n]
+			if first, waits := atStart[int32(n)]; waits {
+				r.Sorting = append(r.Sorting, backfilled.Range{From: first, End: r.From})
+			}
+			if first, waits := atPause[int32(n)]; waits {
+				r.Sorting = append(r.Sorting, backfilled.Range{From: first, End: r.End})
+			}
+		}
+	}
+	return nil
 }
 
 // unreadReplays returns the records within the span whose copies are after a position. The

@@ -61,6 +61,10 @@ func (all Notes) inNewRows(n *Note, q *Question) Answer {
 	if int(q.Partition) >= len(ranges) || q.Offset >= ranges[q.Partition].End {
 		return No
 	}
+	mayHaveWaited := func(r Range) bool { return r.From <= q.Offset && q.Offset < r.End }
+	if slices.ContainsFunc(ranges[q.Partition].Sorting, mayHaveWaited) {
+		return Maybe
+	}
 	if q.Offset < ranges[q.Partition].From { // retention has removed it, or a savepoint stands for it
 		return all.before(n, n.Earlier, q)
 	}

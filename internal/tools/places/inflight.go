@@ -57,6 +57,12 @@ func FirstWaiting(ctx context.Context, c *cluster.Cluster, r changelog.Range, at
 // PlaceOf returns the time in the stamp of a record, or order.Beginning if it has no place.
 func PlaceOf(r *engine.Record) int64 { return stampOf(r).Time }
 
+// OriginOf returns the offset that a record of a sorting topic has in the user's topic.
+func OriginOf(r *engine.Record) (offset int64, ok bool) {
+	s := stampOf(r)
+	return s.Offset, s.Flags&order.Unsorted != 0
+}
+
 func stampOf(r *engine.Record) order.Stamp {
 	for _, h := range slices.Backward(r.Headers) {
 		if h.Key != order.Header {

@@ -64,16 +64,35 @@ func (j *Job) FindWaiting(at Position, s *savepoint.Savepoint) (Waiting, error) 
 // still in a sorted topic: in a savepoint, or if that is nil on the brokers at a position.
 func (j *Job) FirstInFlight(topic string, at Position, s *savepoint.Savepoint) (int64, error) {
 	first, in := int64(engine.Never), j.Inputs[topic]
-	see := func(r *engine.Record) error {
+	err := j.visitInFlight(topic, at, s, func(_ int32, r *engine.Record) {
 		first = min(first, places.PlaceOf(r))
 		if in.Delay != graph.NoDelay { // a recomputation may release a held record earlier
 			first = min(first, r.Time)
 		}
-		return nil
-	}
+	})
+	return first, err
+}
+
+// FirstOrigins returns, by partition, the least offset in the user's topic of the records that are
+// still in its sorting topic. at and s are as for FirstInFlight.
+func (j *Job) FirstOrigins(topic string, at Position, s *savepoint.Savepoint) (map[int32]int64, error) {
+	firsts := make(map[int32]int64)
+	err := j.visitInFlight(topic, at, s, func(partition int32, r *engine.Record) {
+		offset, hasOrigin := places.OriginOf(r)
+		if first, ok := firsts[partition]; hasOrigin && (!ok || offset < first) {
+			firsts[partition] = offset
+		}
+	})
+	return firsts, err
+}
+
+func (j *Job) visitInFlight(topic string, at Position, s *savepoint.Savepoint,
+	visit func(partition int32, r *engine.Record)) error {
 	if s != nil {
-		err := s.Unread(j.Saved(s, topic), in)(j.ctx, func(_ int32, r *engine.Record) error { return see(r) })
-		return first, err
+		return s.Unread(j.Saved(s, topic), j.Inputs[topic])(j.ctx, func(partition int32, r *engine.Record) error {
+			visit(partition, r)
+			return nil
+		})
 	}
 	ranges, err := j.c.Ranges(j.ctx, cluster.Written, topic)
 	for i := 0; i < len(ranges) && err == nil; i++ {
@@ -81,20 +100,18 @@ func (j *Job) FirstInFlight(topic string, at Position, s *savepoint.Savepoint) (
 		r.From = max(r.From, at[local.Partition{Topic: topic, Number: r.Partition}].Next)
 		if r.From < r.End {
 			err = j.c.Read(j.ctx, r, func(x changelog.Record) error {
-				return see(&engine.Record{Time: x.Timestamp, Headers: HeadersOf(&x)})
+				visit(r.Partition, &engine.Record{Time: x.Timestamp, Headers: HeadersOf(&x)})
+				return nil
 			})
 		}
 	}
-	return first, err
+	return err
 }
 
 // visitWaiting visits at least the earliest waiting place of each partition.
 func (j *Job) visitWaiting(topic string, at Position, s *savepoint.Savepoint, visit func(int32, int64)) error {
 	if s != nil {
-		return s.Unread(j.Saved(s, topic), j.Inputs[topic])(j.ctx, func(partition int32, r *engine.Record) error {
-			visit(partition, places.PlaceOf(r))
-			return nil
-		})
+		return j.visitInFlight(topic, nil, s, func(n int32, r *engine.Record) { visit(n, places.PlaceOf(r)) })
 	}
 	ranges, err := j.c.Ranges(j.ctx, cluster.Written, topic)
 	if err != nil {
