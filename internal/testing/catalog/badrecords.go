@@ -181,13 +181,24 @@ func (w *writer) addTombstones() {
 				key := oneOf(w.Rand, string(r.Key), w.keyIn(n, p))
 				tombstone := Record{r.Topic, r.Partition, []byte(key), nil, r.Time}
 				at, isTied := w.turnOf(tombstone, rest)
-				isDefined := !isTied && !hasOvertaken[key] && (at == r.Time || !hasFlatMap)
+				isDefined := !isTied && !hasOvertaken[key] && (at == r.Time || !hasFlatMap && !w.filtersBeforeSorting(n))
 				if len(rest) > 0 && r.Time == newest && isDefined && w.IntN(2) == 0 {
 					w.Bursts[i].Records = append(w.Bursts[i].Records, tombstone)
 					hasOvertaken[key] = at < r.Time
 				}
 			}
 		}
+	})
+}
+
+// filtersBeforeSorting reports whether a record of a source may be left out before a repartition
+// topic sorts it. It then overtakes no tombstone, which the log alone does not tell.
+func (w *writer) filtersBeforeSorting(source *node) bool {
+	filters := func(m *node) bool {
+		return !m.isSource() && !strings.Contains(m.name, "Repartition") && slices.Contains(m.upstream(), source)
+	}
+	return slices.ContainsFunc(w.nodes, func(m *node) bool {
+		return strings.Contains(m.name, "Repartition") && m.follows(filters)
 	})
 }
 

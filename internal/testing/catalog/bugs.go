@@ -212,7 +212,13 @@ func (c *Case) likenessOfRuns(o Observed) (func(*node) likeness, error) {
 			return nil, err
 		}
 		ref := c.harmfulExceptionsOf(top)
-		return func(n *node) likeness { return max(sameRows, c.exactLikeness(n, ref)) }, nil
+		exact := func(n *node) likeness { return c.exactLikeness(n, ref) }
+		return func(n *node) likeness {
+			if n.hasAnyEmptyGroups(exact) || n.getsAnyEmptyGroups(exact) {
+				return unlike
+			}
+			return max(sameRows, exact(n))
+		}, nil
 	}
 	ref, err := c.exceptions(o.Backlog)
 	j := c.newJudge(o)

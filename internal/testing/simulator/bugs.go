@@ -222,6 +222,8 @@ func (p *repair) replay(when string) {
 var (
 	restoreLine = regexp.MustCompile(`To finish, stop all instances, and run: app savepoint restore (.*) --execute$`)
 	outputLine  = regexp.MustCompile(`(?m)^Output (\S+) gets (.*)\.$`)
+	// A command may come just after the deploy, or while no instance runs.
+	asksToWait = regexp.MustCompile(`wait until all its tasks have committed|let the application run`)
 )
 
 // repairAll runs the dry run, the repair and its restore, and reports whether all have succeeded.
@@ -289,6 +291,9 @@ func (p *repair) persist(args []string, isPlan bool) *call {
 			return c
 		case c.code == killed:
 			p.note(repairNote + "the repair is killed")
+		case c.code == verbs.Negative && try < kills+3 && asksToWait.MatchString(c.cause()):
+			p.note(repairNote + "the repair must wait for the instances")
+			p.sleep(10 * time.Second)
 		case c.code == verbs.Negative && (!isDisturbed || !strings.Contains(c.cause(), " again")):
 			p.refuse(c)
 			return c
@@ -380,11 +385,13 @@ func (p *repair) followUp() error {
 	return nil
 }
 
-// differingLine is a row of reconcile's table: the name, and the counts of missing and different
-// rows.
-var differingLine = regexp.MustCompile(`(?m)^(?:store|topic) (\S+) +(?:different|cannot tell) +\d+ +(\d+) +\d+ +(\d+) `)
+// differingLine is a row of reconcile's table: the name, the verdict, and the counts of missing and
+// different rows.
+var differingLine = regexp.MustCompile(
+	`(?m)^(?:store|topic) (\S+) +(different|cannot tell) +\d+ +(\d+) +\d+ +(\d+) `)
 
-// reconcile may find only the events of the wrong function, which no repair takes back.
+// reconcile may find only the events of the wrong function, which no repair takes back, and the old
+// events that the repair has put behind newer ones.
 func (p *repair) reconcile(start string) error {
 	c := p.newCall(p.application(), "reconcile", start, show)
 	c.isStep = true // so that this function judges it
@@ -392,14 +399,19 @@ func (p *repair) reconcile(start string) error {
 	p.note(fmt.Sprintf("%sa later reconcile gives %d", repairNote, c.code))
 	lines := differingLine.FindAllStringSubmatch(c.text, -1)
 	isUnexplained := func(line []string) bool {
-		gets := p.twin.gets[line[1]]
-		isTable := func(l catalog.Lineage) bool { return l.IsTable && l.Output == line[1] }
+		name, gets := line[1], p.twin.gets[line[1]]
+		isTable := func(l catalog.Lineage) bool { return l.IsTable && l.Output == name }
 		isOfStream := gets != "" && !slices.ContainsFunc(p.Case.Lineages(), isTable)
-		hasOnlySurplus := isOfStream && line[2] == "0" && line[3] == "0"
-		return !hasOnlySurplus && !strings.HasPrefix(gets, "nothing")
+		hasOnlySurplus := isOfStream && line[3] == "0" && line[4] == "0"
+		endsWithPast := isOfStream && strings.HasPrefix(gets, "the past") && strings.Contains(c.text, "--table "+name)
+		orderEnds := regexp.MustCompile(name + `: .* not promised: event-time order ends`).MatchString(c.text)
+		isOpen := line[2] == "cannot tell" && (!p.Case.IsWatched() || orderEnds)
+		return !hasOnlySurplus && !endsWithPast && !isOpen && !strings.HasPrefix(gets, "nothing")
 	}
+	// The savepoint of the repair may be from after the last record.
+	isEmpty := start != "" && strings.Contains(c.cause(), "there is nothing to compare")
 	switch {
-	case c.code == 0, c.code == verbs.CannotTell && !p.Case.IsWatched():
+	case c.code == 0, c.code == verbs.CannotTell && (!p.Case.IsWatched() || isEmpty):
 		return nil
 	case (c.isDifferent() || c.code == verbs.CannotTell) && len(lines) > 0 && !slices.ContainsFunc(lines, isUnexplained):
 		return nil

@@ -14,9 +14,11 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/catalog"
+	"github.com/kolkstreams/kolk/internal/tools/reconcile"
 )
 
 // The oracle of the simulation Bugs is a twin: another application on the same inputs, which never
@@ -27,6 +29,7 @@ const twinSuffix = "-twin" // of the topics that it writes
 // twin is that application, and what the oracle needs to know of the repair.
 type twin struct {
 	instance *apptest.Instance
+	graph    *graph.Graph
 	stores   []*state.Decl
 	// repairedAt is when the instances were stopped for the first restore; zero if there was none.
 	repairedAt time.Time
@@ -65,7 +68,8 @@ func (s *run) startTwin() error {
 	if err != nil {
 		return err
 	}
-	s.twin.stores = graph.GraphOf(top).Stores()
+	s.twin.graph = graph.GraphOf(top)
+	s.twin.stores = s.twin.graph.Stores()
 	for _, d := range s.twin.stores {
 		d.InMemory = true
 	}
@@ -171,7 +175,9 @@ func (s *run) compareOutput(x catalog.Comparison, got, want []*kgo.Record) error
 		return nil
 	}
 	count := countEvents
-	if x.HasWindows { // a window with the right value is not sent again for its timestamp
+	// The final result of a window with the right value is not sent again for its timestamp.
+	hasFinals := x.HasWindows && reconcile.ShapeOf(s.twin.graph, x.Output+twinSuffix).HasOnePerKey
+	if hasFinals {
 		count = countValues
 	}
 	// No repair takes an event back, so those of the wrong function stay.
@@ -182,7 +188,7 @@ func (s *run) compareOutput(x catalog.Comparison, got, want []*kgo.Record) error
 	for event, n := range count(before) {
 		allowed[event] = max(allowed[event], n)
 	}
-	if !x.HasWindows {
+	if !hasFinals {
 		for _, event := range overwritten(before, want) {
 			allowed[event]++
 		}
@@ -289,7 +295,13 @@ func (s *run) compareStores(nodes []catalog.Comparison) error {
 	var topics []string
 	stores := slices.DeleteFunc(slices.Clone(s.twin.stores), func(d *state.Decl) bool {
 		node := catalog.NodeOfStore(d.Name)
-		isOpen := func(x catalog.Comparison) bool { return !x.IsDecided && (node == "" || node == x.Node) }
+		// The ranking of a stream puts each record into the slot that is free when it comes.
+		hasSlots := !strings.HasSuffix(d.Name, "-lists") && slices.ContainsFunc(s.twin.stores, func(index *state.Decl) bool {
+			return index.Name == node+"-index" && index.Layout.Scores != nil && index.Layout.Value == nil
+		})
+		isOpen := func(x catalog.Comparison) bool {
+			return (!x.IsDecided || hasSlots && !x.HasSameUpdates) && (node == "" || node == x.Node)
+		}
 		return d.Source != "" || slices.ContainsFunc(nodes, isOpen)
 	})
 	for _, d := range stores {
@@ -339,6 +351,13 @@ func withoutOrigin(d *state.Decl, name, row []byte) (key, value []byte) {
 	switch {
 	case l.IsByID, strings.HasSuffix(d.Name, "-tracked-rows"): // their values are offsets
 		return name, nil
+	case strings.HasSuffix(d.Name, "-subscription-store"): // its instruction depends on the left row before
+		return name, slices.Delete(slices.Clone(row), 1, 2)
+	case strings.HasPrefix(d.Key, "awaiting("):
+		if waiting, err := buffer.ParseValue(row); err == nil {
+			return name, fmt.Appendf(nil, "%d %x", waiting.Time, waiting.New)
+		}
+		return name, row
 	case l.IsAppended:
 		return name[:len(name)-number], row
 	case !l.IsInternal || l.Rewrite == nil:
