@@ -23,3 +23,17 @@ func TestRepairWithoutItsRestoreFails(t *testing.T) {
 		}
 	}
 }
+
+// In about every other run, the pause begins when a join has moved its clock to a record that still
+// waits. The recomputation then holds unmatched records that the application has sent.
+func TestRepairRepeatsNoUnmatchedRecord(t *testing.T) {
+	for range tier.Pick(0, 3) {
+		h, err := simulator.Named("260106000075+bugs")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r := simulator.Simulate(t, h); r.Failure != "" {
+			t.Error(r.Failure)
+		}
+	}
+}

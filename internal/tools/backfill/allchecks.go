@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/local"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/recompute"
@@ -146,12 +144,18 @@ func (x *execution) mayDifferInTime(n *graph.Node) bool {
 	return x.o.All && !slices.ContainsFunc(x.scope.Downstream(nil, n), sendsEvents)
 }
 
+// holdsUntilEventTime reports whether the operator of a store's writer does. A join of streams holds
+// its unmatched records in the node that merges its sides.
+func (s *scope) holdsUntilEventTime(n *graph.Node) bool {
+	holds := func(m *graph.Node) bool { return m.Holds == graph.UntilEventTime }
+	merges := func(m *graph.Node) bool { return len(m.Parents) > 1 }
+	return holds(n) || s.StoreOf(n).Layout.IsAppended && slices.ContainsFunc(s.records.Downstream(merges, n), holds)
+}
+
 // holdsOthers is checkClocks for the operators that hold records, and only Options.All replaces.
-func (x *execution) holdsOthers(t *local.Task, n *graph.Node, due int64, committed []meta.Meta) bool {
-	view := t.Clocks().View()
-	live, hasClock := view.ClocksIn(committed)[n.WrittenStore]
-	own := view.ClocksIn(recompute.MetadataOf(t))[n.WrittenStore]
+func (x *execution) holdsOthers(n *graph.Node, due int64, liveClocks, ownClocks storedClocks) bool {
+	live, own := liveClocks.ofHolder(), ownClocks.ofHolder()
 	isBehind := own < live && due <= live
 	isAhead := live >= 0 && own > live
-	return hasClock && (isBehind || isAhead && !x.sendsAllOf(n))
+	return isBehind || isAhead && !x.sendsAllOf(n)
 }

@@ -96,6 +96,9 @@ type storedClocks [len(meta.ClockSuffixes)]int64
 func (c storedClocks) sent() int64 { return c[0] }
 func (c storedClocks) now() int64  { return max(c[meta.TimeClock], c[meta.DelayClock]) }
 
+// ofHolder is now for an operator that sends no windows. A Sequence has its time at index 0.
+func (c storedClocks) ofHolder() int64 { return max(c[0], c.now()) }
+
 // clocksIn returns the latest clocks that the offsets of a task have for a store.
 func clocksIn(offsets []meta.Meta, d *state.Decl) (latest storedClocks) {
 	for i := range latest {
@@ -136,8 +139,8 @@ func (x *execution) checkClocks(at recompute.Position) error {
 				isAhead := hasRun && own.sent() > max(live.sent(), live.now()-h.Delay)
 				isBehind := h.Due <= live.now() && own.now() < live.now()
 				differs = isBehind || isAhead && !x.sendsAllOf(n)
-			case x.o.All && n.Holds == graph.UntilEventTime:
-				differs = x.holdsOthers(t, n, h.Due, committed[t.ID])
+			case x.o.All && x.scope.holdsUntilEventTime(n):
+				differs = x.holdsOthers(n, h.Due, live, own)
 			}
 			// The results of windows that the backfill opens upstream would be late here.
 			if !x.o.All && own.now() < live.now() && x.followsReplacedWindows(n) {
