@@ -74,7 +74,8 @@ func (v *view) doubtBackfill(t *target) []doubt {
 	}
 	return []doubt{{kind: backfilledSinceStart, why: backfilledSinceStart.say(), concerns: func(r diff.Row) bool {
 		wasOver := cmp.Or(r.End, r.Start).UnixMilli() <= reached
-		return wasOver && (t.store != nil || r.Want == nil)
+		mayHaveOldRow := t.store == nil && !t.HasEvents && r.Want == nil // which a correction has brought back
+		return mayHaveOldRow || wasOver && (t.store != nil || r.Want == nil)
 	}}}
 }
 
@@ -85,6 +86,12 @@ func (t *tally) dropReplaced(g *group, row func() diff.Row) {
 	}
 	n := Replaced(len(g.cells[want]), g.cells[got], func(c cell) []byte { return c.value })
 	if n == 0 {
+		return
+	}
+	// The events of a window may have several times, and a backfill replaces only those of one time.
+	isRight := func(c cell) bool { return bytes.Equal(c.value, g.cells[want][0].value) }
+	hasSeveralTimes := !t.isByTime && !t.HasOnePerKey
+	if hasSeveralTimes && !isRight(g.cells[got][n]) && slices.ContainsFunc(g.cells[got], isRight) {
 		return
 	}
 	// The application has sent a later result by itself, so two values for it are a fault.
