@@ -223,7 +223,7 @@ var (
 	restoreLine = regexp.MustCompile(`To finish, stop all instances, and run: app savepoint restore (.*) --execute$`)
 	outputLine  = regexp.MustCompile(`(?m)^Output (\S+) gets (.*)\.$`)
 	// A command may come just after the deploy, or while no instance runs.
-	asksToWait = regexp.MustCompile(`wait until all its tasks have committed|let the application run`)
+	asksToWait = regexp.MustCompile(`wait until all its tasks have committed|let the application run|may not have begun`)
 )
 
 // repairAll runs the dry run, the repair and its restore, and reports whether all have succeeded.
@@ -404,8 +404,8 @@ func (p *repair) reconcile(start string) error {
 		isOfStream := gets != "" && !slices.ContainsFunc(p.Case.Lineages(), isTable)
 		hasOnlySurplus := isOfStream && line[3] == "0" && line[4] == "0"
 		endsWithPast := isOfStream && strings.HasPrefix(gets, "the past") && strings.Contains(c.text, "--table "+name)
-		orderEnds := regexp.MustCompile(name + `: .* not promised: event-time order ends`).MatchString(c.text)
-		isOpen := line[2] == "cannot tell" && (!p.Case.IsWatched() || orderEnds)
+		const reasons = `: .*(event-time order ends|timing decides which|a backfill since the savepoint)`
+		isOpen := line[2] == "cannot tell" && (!p.Case.IsWatched() || regexp.MustCompile(name+reasons).MatchString(c.text))
 		return !hasOnlySurplus && !endsWithPast && !isOpen && !strings.HasPrefix(gets, "nothing")
 	}
 	// The savepoint of the repair may be from after the last record.

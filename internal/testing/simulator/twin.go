@@ -160,9 +160,9 @@ func (s *run) compareOutput(x catalog.Comparison, got, want []*kgo.Record) error
 	}
 	gets := s.twin.gets[x.Output]
 	switch {
-	case !x.IsAffected && (x.HasSameUpdates || !x.IsTable):
+	case !x.IsAffected && (x.HasSameUpdates || !x.IsTable && !x.MayShowRows):
 		return compareCounts(countEvents(got), countEvents(want))
-	case x.IsTable:
+	case x.IsTable, !x.IsAffected:
 		return s.compareRows(got, want)
 	case x.MayShowRows && gets == "the values that change":
 		// A stream of updates has no deletes, so the keys that only the wrong function has sent stay.
