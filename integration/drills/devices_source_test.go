@@ -53,7 +53,7 @@ var devicesEdits = [][2]string{
 	{"sorted := b.Stream(readings, misdated).", `
 		input := b.Stream(readings, misdated)
 		if *hasRepartition {
-			input = input.Repartition("readings", topology.Partitions(4))
+			input = input.Repartition("readings-sorted", topology.Partitions(4))
 		}
 		sorted := input.`},
 	{`sorted.Process("watch"`, `alerts := sorted.Process("watch"`},

@@ -264,7 +264,7 @@ func (u *upkeep) grow() {
 		isInNew := func(r *kgo.Record) bool { return r.Partition >= 4 }
 		return unless(slices.ContainsFunc(u.records("readings"), isInNew), "the producer still uses 4 partitions")
 	})
-	u.command(negative, plan).says(`^Next step: add Repartition with topology.Partitions\(4\) after the source`)
+	u.command(negative, plan).says(`^Next step: add Repartition\("readings-sorted", topology.Partitions\(4\)\)`)
 	u.deploy("--outages", "--repartition").lists(`^(\S+) +(?:new|removed)`)
 }
 
