@@ -175,6 +175,31 @@ func TestLetterOfARecordThatWasWaitingToBeSorted(t *testing.T) {
 		s.exits(0, execute+"s --start "+start)
 		s.replays("", 0, 202, isDoubted)
 	})
+	// The savepoint stands for the failed order, although its offset is after the committed one.
+	withLetter(t, "behind a waiting record", letterShop{isSorted: true, repartitions: true}, func(s *letterShop) {
+		s.deploy(true)
+		s.exits(0, "dlq dismiss dead/0@0 --execute")
+		order := func(value string, age time.Duration) *kgo.Record {
+			return &kgo.Record{Topic: "usage", Key: []byte("tea"), Value: []byte(value), Timestamp: time.Now().Add(-age)}
+		}
+		s.SendAtOnce(order("2", 0), order("100", 5*time.Second))
+		for i := 0; i < 20 && len(s.Read("dead")) < 2; i++ { // a quiet partition would hold both orders back
+			for _, topic := range []string{"usage", "customers"} {
+				for key := range 6 {
+					s.SendAtOnce(&kgo.Record{Topic: topic, Key: fmt.Append(nil, "c", key), Value: []byte("1")})
+				}
+			}
+			s.Wait(time.Second)
+		}
+		if got := len(s.Read("dead")); got != 2 {
+			t.Errorf("there are %d letters before the savepoint, want 2", got)
+		}
+		start := s.save()
+		s.Wait(20 * time.Second)
+		s.deploy(false)
+		s.exits(0, execute+"s --start "+start)
+		s.replays("", 0, 6, isDoubted)
+	})
 	withLetter(t, "at the pause", letterShop{isSorted: true, alwaysFails: 7}, func(s *letterShop) {
 		sendWaiting(s, "7")
 		s.exits(0, execute+"s")

@@ -67,6 +67,12 @@ func (x *execution) writeNote(ctx context.Context, at recompute.Position) error 
 			if !isRecreated {
 				read.From = max(x.span.Ranges[p].From, x.job.StartOf(p))
 			}
+			if in.IsInternal() && !isRecreated {
+				read.Sorting = partlyDone(start.Committed(n))
+			}
+			if in.IsInternal() && !x.o.All { // else Note.Letters tells
+				read.Sorting = append(read.Sorting, partlyDone(at[p])...)
+			}
 			note.Inputs[topic] = append(note.Inputs[topic], read)
 			saved, present = append(saved, start.Committed(n)), append(present, at[p])
 		}
@@ -94,6 +100,14 @@ func (x *execution) writeNote(ctx context.Context, at recompute.Position) error 
 		}
 	}
 	return note.Write(ctx, x.c.Cluster)
+}
+
+// partlyDone returns the offsets of a sorted repartition topic of which a task has taken only some.
+func partlyDone(c meta.Committed) []backfilled.Range {
+	if c.Meta.Cursor == nil || c.Meta.Cursor.Seen <= c.Next {
+		return nil
+	}
+	return []backfilled.Range{{From: c.Next, End: c.Meta.Cursor.Seen}}
 }
 
 // noteSorting adds the records that were waiting to be sorted. The offsets of their input are past

@@ -62,8 +62,8 @@ func (n *Note) Follows(l Letter) bool { return n != nil && l.Offset < n.Letters[
 type Range struct {
 	From int64 `json:"from"`
 	End  int64 `json:"end"`
-	// Sorting has the offsets before From and before End of which some were still waiting in the
-	// topic that sorts the input. Those before From were recomputed, and those before End were not.
+	// Sorting has the offsets around From and End of which some were still waiting to be sorted.
+	// Their offsets do not tell whether they were recomputed.
 	Sorting []Range `json:"sorting,omitempty"`
 }
 

@@ -58,12 +58,15 @@ func (all Notes) HasCounted(stamp int64, q *Question) Answer {
 // inNewRows answers for the rows that a backfill has recomputed.
 func (all Notes) inNewRows(n *Note, q *Question) Answer {
 	ranges := n.Inputs[q.Topic]
-	if int(q.Partition) >= len(ranges) || q.Offset >= ranges[q.Partition].End {
+	if int(q.Partition) >= len(ranges) {
 		return No
 	}
 	mayHaveWaited := func(r Range) bool { return r.From <= q.Offset && q.Offset < r.End }
 	if slices.ContainsFunc(ranges[q.Partition].Sorting, mayHaveWaited) {
 		return Maybe
+	}
+	if q.Offset >= ranges[q.Partition].End {
+		return No
 	}
 	if q.Offset < ranges[q.Partition].From { // retention has removed it, or a savepoint stands for it
 		return all.before(n, n.Earlier, q)

@@ -106,7 +106,8 @@ func Ends(ctx context.Context, c *admin.Client) (map[string]int64, error) {
 //
 // The answer is uncertain if the note cannot be read, or if the backfill may have kept the record's
 // window, lacked history for another reason than retention, found an erased or corrected key, or
-// had over 2,000 failures. So it is if there is no note at all.
+// had over 2,000 failures. So it is if there is no note at all, or if records near this one were
+// waiting to be sorted at the start or at the end of the backfill.
 func (f *forecast) counted(n *graph.Node, l *Letter, isBeforeReset bool) backfilled.Answer {
 	b := f.backfills
 	if b.stamps[n] == 0 {
