@@ -53,9 +53,9 @@ type watched struct {
 	shape shape
 	producers
 	pastErr      error // why the control topic could not be read, if another try may succeed
-	isRemembered bool // the control topic was read
-	isUnsaved    bool // it lacks the latest proven hash
-	isSuspect    bool // the last sample had keys that the topology does not declare
+	isRemembered bool  // the control topic was read
+	isUnsaved    bool  // it lacks the latest proven hash
+	isSuspect    bool  // the last sample had keys that the topology does not declare
 	hasSample    bool
 	isSentTo     bool // Place was called
 	// positions are those at the start of the instance. Its tasks may process a record before a
@@ -112,27 +112,31 @@ func (s *Sampler) Hash(topic string) (_ graph.KeyHash, isSure bool) {
 // Place returns the hash with which to write to an undeclared topic. It fails as Await does, and
 // while the hashes of earlier runs cannot be read: a guess could part keys from their state.
 func (s *Sampler) Place(ctx context.Context, topic string) (graph.KeyHash, error) {
-	if err := s.Await(ctx, topic); err != nil {
+	if err := s.await(ctx, topic, true); err != nil {
 		return graph.Java, err
 	}
-	hash, _ := s.Hash(topic)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	w := s.ofTopic(topic)
 	w.isSentTo = true
-	if w.pastErr != nil {
-		s.begin(w, 0) // for the caller's next try
+	if !time.Now().Before(w.next) {
+		s.begin(w, 0)
 	}
+	hash, _ := w.hash(topic) // under one lock with pastErr, or a guess could pass for a known hash
 	return hash, w.pastErr
 }
 
 // Await samples a topic unless its hash is known. While several hashes fit, it does so every ten
 // seconds. It fails only if there is no sample at all: a partition without a leader must not fail
 // the records for the others.
-func (s *Sampler) Await(ctx context.Context, topic string) error {
+func (s *Sampler) Await(ctx context.Context, topic string) error { return s.await(ctx, topic, false) }
+
+// await also samples again if needsPast is set, and the hashes of earlier runs were not read.
+func (s *Sampler) await(ctx context.Context, topic string, needsPast bool) error {
 	s.mu.Lock()
 	w := s.ofTopic(topic)
-	if w.hasSample && (!w.isAmbiguous() || time.Since(w.awaited) < soonest) {
+	lacksPast := needsPast && w.pastErr != nil
+	if w.hasSample && !lacksPast && (!w.isAmbiguous() || time.Since(w.awaited) < soonest) {
 		s.mu.Unlock()
 		return nil
 	}

@@ -194,7 +194,6 @@ func TestSendWritesNothingWhileItsPartitionerCannotBeRead(t *testing.T) {
 			t.Error("Send has guessed a partition")
 		}
 		outage.Remove()
-		w.Wait(30 * time.Second)
 		for i := range 10 {
 			w.expect(a, w.send(a, in, customer(i), "sent"), customer(i), customer(i)+"+sent")
 		}
