@@ -330,6 +330,7 @@ func TestAllRestoresTheKeysThatOnlyTheBugHasWritten(t *testing.T) {
 			}
 			w.repair(start, "Records sent to app.table: 1.")
 			w.equalsTwin(".table")
+			w.exits(verbs.CannotTell, "reconcile "+start, "a backfill since the savepoint")
 		})
 	}
 }

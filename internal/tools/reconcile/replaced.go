@@ -60,10 +60,12 @@ func (f *facts) backfillStamp(t *target, at recompute.Position) (stamp int64) {
 }
 
 // doubtBackfill is for the windows and events that were over at the start, and that a backfill has
-// corrected since. The recomputation has their old rows, and does not send them again.
+// corrected since. The recomputation has their old rows, and does not send them again. Nor does it
+// send an old row that the backfill has brought back to an output.
 func (v *view) doubtBackfill(t *target) []doubt {
 	isBackfilled := v.Start != nil && v.backfillStamp(t, v.after) > v.backfillStamp(t, v.atStart)
-	if !isBackfilled || !t.hasTimes() || t.isByValue {
+	mayHaveOldRows := t.store == nil && !t.HasEvents
+	if !isBackfilled || !t.hasTimes() && !mayHaveOldRows || t.isByValue {
 		return nil
 	}
 	reached := int64(-1)
@@ -73,9 +75,9 @@ func (v *view) doubtBackfill(t *target) []doubt {
 		}
 	}
 	return []doubt{{kind: backfilledSinceStart, why: backfilledSinceStart.say(), concerns: func(r diff.Row) bool {
-		wasOver := cmp.Or(r.End, r.Start).UnixMilli() <= reached
-		mayHaveOldRow := t.store == nil && !t.HasEvents && r.Want == nil // which a correction has brought back
-		return mayHaveOldRow || wasOver && (t.store != nil || r.Want == nil)
+		wasOver := t.hasTimes() && cmp.Or(r.End, r.Start).UnixMilli() <= reached
+		hadBegun := !t.hasTimes() || r.Start.UnixMilli() <= reached+1
+		return mayHaveOldRows && hadBegun && r.Want == nil || wasOver && (t.store != nil || r.Want == nil)
 	}}}
 }
 

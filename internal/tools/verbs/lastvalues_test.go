@@ -64,7 +64,7 @@ func TestReconcileChecksTheLastValuesOfACompactedTopic(t *testing.T) {
 		w.processes(judgedWithout("lost"), w.record("in", 3, "k", "lost"))
 		right := migrateBinary(w.World, "shop", judgedIn)
 		right.exits(verbs.Negative, "reconcile", "-o", "json").finds("topic out k different").
-			says("these are the last values").lacks("--table")
+			says("these are the last values", "`shop backfill --all --table out`")
 		right.ok("reconcile", w.timeFlag("until", 3*time.Second))
 	})
 }

@@ -214,5 +214,9 @@ func (v *reconcileVerb) advice(e *Env, found reconcile.Result) string {
 	for _, topic := range slices.Concat(v.Tables, found.WrongRows) {
 		args = append(args, "--table", topic)
 	}
-	return "If this build is right, deploy it, and repair the results with `" + e.Command(args...) + "`" + start + "."
+	advice := "If this build is right, deploy it, and repair the results with `" + e.Command(args...) + "`" + start + "."
+	if len(found.WrongRows) > 0 { // kolk has only guessed that these are tables
+		advice += " Give --table only if consumers keep the last value of each key, and accept tombstones."
+	}
+	return advice
 }
