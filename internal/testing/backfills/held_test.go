@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
@@ -74,6 +75,40 @@ func TestBackfillRefusesWhileAJoinedTableIsWrong(t *testing.T) {
 		send("orders", "1")
 		if all := w.Read("owed"); string(all[len(all)-1].Value) != "300" {
 			t.Errorf("the total is %s, want 300", all[len(all)-1].Value)
+		}
+	})
+}
+
+// Retention has removed the price of a customer without orders. The table is right to have it.
+func TestBackfillLeavesAJoinedTableThatIsOlderThanItsInput(t *testing.T) {
+	inWorld(t, "prices", func(b build) {
+		rate := map[bool]int{true: 1, false: 2}[b.isOld]
+		prices := b.Stream(topology.JSONTopic[int]("prices")).ToTable("fees", few)
+		b.Stream(topology.JSONTopic[int]("orders")).JoinTable(prices, func(n, fee int) int { return n * fee * rate }).
+			GroupByKey().Reduce("owed", few, func(sum, fee int) int { return sum + fee }).To(topology.JSONTopic[int]("owed"))
+	}, func(w *world) {
+		for _, topic := range []string{"prices", "orders", "owed"} {
+			w.Create(topic, 1)
+		}
+		send := func(topic, key, value string) {
+			w.SendAtOnce(&kgo.Record{Topic: topic, Key: []byte(key), Value: []byte(value)})
+			w.Wait(5 * time.Second)
+		}
+		w.deploy(true)
+		send("prices", "bob", "7")
+		send("prices", "ann", "100")
+		send("orders", "ann", "1")
+		var cut kadm.Offsets
+		cut.AddOffset("prices", 0, 1, -1)
+		_, err := w.Admin.DeleteRecords(w.T.Context(), cut)
+		w.OK(err)
+		w.deploy(false)
+		w.exits(0, execute+"owed --allow-missing-history")
+		send("orders", "ann", "1")
+		send("orders", "bob", "1")
+		all := w.Read("owed")
+		if ann, bob := string(all[len(all)-2].Value), string(all[len(all)-1].Value); ann != "400" || bob != "14" {
+			t.Errorf("the totals are %s and %s, want 400 and 14", ann, bob)
 		}
 	})
 }

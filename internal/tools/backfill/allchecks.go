@@ -144,8 +144,8 @@ func (x *execution) mayDifferInTime(n *graph.Node) bool {
 	return x.o.All && !slices.ContainsFunc(x.scope.Downstream(nil, n), sendsEvents)
 }
 
-// holdsUntilEventTime reports whether the operator of a store's writer does. A join of streams holds
-// its unmatched records in the node that merges its sides.
+// holdsUntilEventTime reports whether the operator of a store's writer does. A join of streams
+// holds its unmatched records in the node that merges its sides.
 func (s *scope) holdsUntilEventTime(n *graph.Node) bool {
 	holds := func(m *graph.Node) bool { return m.Holds == graph.UntilEventTime }
 	merges := func(m *graph.Node) bool { return len(m.Parents) > 1 }

@@ -123,9 +123,7 @@ func (x *execution) outputWriter(out *output, erased *erasedFilter, send func(ro
 	out.Sent, out.Unmatched, out.Unchecked, out.Withheld, out.Kept, out.Absent = 0, 0, 0, 0, 0, 0
 	codecs, _ := x.catalog.Topic(out.Name)
 	knowsAllKeys := x.knowsAllKeys(out)
-	isFinal := func(n *graph.Node) bool { return n.Sends == graph.Finals }
-	hasSavedResults := out.HasEvents && x.o.Start != nil && len(x.scope.windowsBefore(out.sinks)) > 0 &&
-		slices.ContainsFunc(x.scope.records.Upstream(nil, out.sinks...), isFinal)
+	hasSavedResults := out.HasEvents && x.o.Start != nil && x.scope.sendsFinals(out.sinks)
 	hasValue := func(r row) bool { return r.Value != nil }
 	return func(want, got []row) error {
 		var missing []row

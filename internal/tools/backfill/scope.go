@@ -30,6 +30,7 @@ type store struct {
 	nodes         []*graph.Node
 	isReplaced    bool
 	isOfProcessor bool // only processors write it
+	isLookedUp    bool // streams read its rows, but its updates do not reach the scope
 }
 
 // newScope returns the scope of some stores, or without any the whole topology.
@@ -55,7 +56,7 @@ func (s *scope) extendUpstream(g *graph.Graph, ends []*graph.Node) {
 		ends = s.Nodes
 	}
 	s.upstream = s.Upstream(nil, ends...)
-	s.findStores(g)
+	s.findStores(g, ends)
 }
 
 func filter[T any](all []T, keeps func(T) bool) []T {
@@ -66,12 +67,19 @@ func overlap(a, b []*graph.Node) bool {
 	return slices.ContainsFunc(a, func(n *graph.Node) bool { return slices.Contains(b, n) })
 }
 
-func (s *scope) findStores(g *graph.Graph) {
+func (s *scope) findStores(g *graph.Graph, ends []*graph.Node) {
+	feeding := graph.Walk(func(n *graph.Node) []*graph.Node {
+		if n.LooksUpRows {
+			return s.records.Before[n]
+		}
+		return s.Before[n]
+	}, ends...)
 	s.stores = nil
 	for _, sub := range g.UpstreamFirst() {
 		for _, d := range sub.Stores {
 			x := &store{Decl: d, sub: sub, nodes: s.replaces.OperatorOf(d.Name)}
 			x.isReplaced = overlap(x.nodes, s.writers)
+			x.isLookedUp = !overlap(x.nodes, feeding)
 			isTable := slices.ContainsFunc(x.nodes, (*graph.Node).SendsUpdates) && !d.Layout.IsInternal
 			x.isOfProcessor = !slices.ContainsFunc(x.nodes, func(n *graph.Node) bool { return !n.IsProcessor })
 			hasPlainLog := d.Source == "" && d.Layout.Form != state.ByVersion

@@ -181,8 +181,13 @@ func (x *execution) checkUpstream(ctx context.Context, h horizons, at recompute.
 	for _, s := range x.scope.stores {
 		kept[s] = new(x.keepingOf(s.nodes, s.windowedNodes(), at))
 	}
+	compared := filter(x.scope.stores, func(s *store) bool {
+		// Such a table has right rows that its input has lost, and to replace it would delete them.
+		knowsMore := s.isLookedUp && len(x.reach.Of(s.nodes...)) > 0
+		return !s.isReplaced && !s.isOfProcessor && !s.holdsRecords() && !knowsMore
+	})
 	return x.ledger.walkStores(func(s *store, want, got row) error {
-		if s.isReplaced || s.isOfProcessor || s.holdsRecords() || x.isAlike(s, h, want, got) {
+		if !slices.Contains(compared, s) || x.isAlike(s, h, want, got) {
 			return nil
 		}
 		if kept[s].keepsRow(s, want) { // so do the stores downstream
