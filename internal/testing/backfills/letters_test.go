@@ -175,8 +175,8 @@ func TestLetterOfARecordThatWasWaitingToBeSorted(t *testing.T) {
 		s.exits(0, execute+"s --start "+start)
 		s.replays("", 0, 202, isDoubted)
 	})
-	// The savepoint stands for the failed order, although its offset is after the committed one.
-	withLetter(t, "behind a waiting record", letterShop{isSorted: true, repartitions: true}, func(s *letterShop) {
+	// The offset of the failed order is after the committed one.
+	failBehindWaiting := func(s *letterShop) {
 		s.deploy(true)
 		s.exits(0, "dlq dismiss dead/0@0 --execute")
 		order := func(value string, age time.Duration) *kgo.Record {
@@ -192,13 +192,23 @@ func TestLetterOfARecordThatWasWaitingToBeSorted(t *testing.T) {
 			s.Wait(time.Second)
 		}
 		if got := len(s.Read("dead")); got != 2 {
-			t.Errorf("there are %d letters before the savepoint, want 2", got)
+			t.Errorf("there are %d letters, want 2", got)
 		}
+	}
+	withLetter(t, "behind one in the savepoint", letterShop{isSorted: true, repartitions: true}, func(s *letterShop) {
+		failBehindWaiting(s)
 		start := s.save()
 		s.Wait(20 * time.Second)
 		s.deploy(false)
 		s.exits(0, execute+"s --start "+start)
 		s.replays("", 0, 6, isDoubted)
+	})
+	withLetter(t, "behind one in the pause of --all", letterShop{isSorted: true, repartitions: true}, func(s *letterShop) {
+		failBehindWaiting(s)
+		s.deploy(false)
+		s.repair("")
+		s.Wait(20 * time.Second)
+		s.replays("", 0, 406, isDoubted) // with the dismissed order
 	})
 	withLetter(t, "at the pause", letterShop{isSorted: true, alwaysFails: 7}, func(s *letterShop) {
 		sendWaiting(s, "7")

@@ -70,7 +70,7 @@ func (x *execution) writeNote(ctx context.Context, at recompute.Position) error 
 			if in.IsInternal() && !isRecreated {
 				read.Sorting = partlyDone(start.Committed(n))
 			}
-			if in.IsInternal() && !x.o.All { // else Note.Letters tells
+			if in.IsInternal() {
 				read.Sorting = append(read.Sorting, partlyDone(at[p])...)
 			}
 			note.Inputs[topic] = append(note.Inputs[topic], read)
