@@ -81,9 +81,29 @@ func TestBackfillRefusesWhileAJoinedTableIsWrong(t *testing.T) {
 
 // Retention has removed the price of a customer without orders. The table is right to have it.
 func TestBackfillLeavesAJoinedTableThatIsOlderThanItsInput(t *testing.T) {
-	inWorld(t, "prices", func(b build) {
-		rate := map[bool]int{true: 1, false: 2}[b.isOld]
-		prices := b.Stream(topology.JSONTopic[int]("prices")).ToTable("fees", few)
+	withCutPrices(t, "right prices", 0, func(w *world, send func(topic, key, value string)) {
+		w.exits(0, execute+"owed --allow-missing-history")
+		send("orders", "ann", "1")
+		send("orders", "bob", "1")
+		all := w.Read("owed")
+		if ann, bob := string(all[len(all)-2].Value), string(all[len(all)-1].Value); ann != "400" || bob != "14" {
+			t.Errorf("the totals are %s and %s, want 400 and 14", ann, bob)
+		}
+	})
+	withCutPrices(t, "wrong prices", 5, func(w *world, _ func(topic, key, value string)) {
+		w.exits(verbs.Negative, execute+"owed --allow-missing-history", `store "fees" upstream has other rows`)
+	})
+}
+
+// withCutPrices has an old build that bills half, and adds surcharge to each price.
+func withCutPrices(t *testing.T, name string, surcharge int, body func(*world, func(topic, key, value string))) {
+	inWorld(t, name, func(b build) {
+		rate, added := 2, 0
+		if b.isOld {
+			rate, added = 1, surcharge
+		}
+		prices := b.Stream(topology.JSONTopic[int]("prices")).MapValues(func(cents int) int { return cents + added }).
+			ToTable("fees", few)
 		b.Stream(topology.JSONTopic[int]("orders")).JoinTable(prices, func(n, fee int) int { return n * fee * rate }).
 			GroupByKey().Reduce("owed", few, func(sum, fee int) int { return sum + fee }).To(topology.JSONTopic[int]("owed"))
 	}, func(w *world) {
@@ -103,12 +123,6 @@ func TestBackfillLeavesAJoinedTableThatIsOlderThanItsInput(t *testing.T) {
 		_, err := w.Admin.DeleteRecords(w.T.Context(), cut)
 		w.OK(err)
 		w.deploy(false)
-		w.exits(0, execute+"owed --allow-missing-history")
-		send("orders", "ann", "1")
-		send("orders", "bob", "1")
-		all := w.Read("owed")
-		if ann, bob := string(all[len(all)-2].Value), string(all[len(all)-1].Value); ann != "400" || bob != "14" {
-			t.Errorf("the totals are %s and %s, want 400 and 14", ann, bob)
-		}
+		body(w, send)
 	})
 }

@@ -30,7 +30,7 @@ type store struct {
 	nodes         []*graph.Node
 	isReplaced    bool
 	isOfProcessor bool // only processors write it
-	isLookedUp    bool // streams read its rows, but its updates do not reach the scope
+	isLookedUp    bool // it reaches the scope only through lookups
 }
 
 // newScope returns the scope of some stores, or without any the whole topology.

@@ -181,13 +181,14 @@ func (x *execution) checkUpstream(ctx context.Context, h horizons, at recompute.
 	for _, s := range x.scope.stores {
 		kept[s] = new(x.keepingOf(s.nodes, s.windowedNodes(), at))
 	}
-	compared := filter(x.scope.stores, func(s *store) bool {
-		// Such a table has right rows that its input has lost, and to replace it would delete them.
-		knowsMore := s.isLookedUp && len(x.reach.Of(s.nodes...)) > 0
-		return !s.isReplaced && !s.isOfProcessor && !s.holdsRecords() && !knowsMore
-	})
+	// Such a table has right rows that its input has lost, and to replace it would delete them.
+	knowsMore := filter(x.scope.stores, func(s *store) bool { return s.isLookedUp && len(x.reach.Of(s.nodes...)) > 0 })
 	return x.ledger.walkStores(func(s *store, want, got row) error {
-		if !slices.Contains(compared, s) || x.isAlike(s, h, want, got) {
+		if s.isReplaced || s.isOfProcessor || s.holdsRecords() || x.isAlike(s, h, want, got) {
+			return nil
+		}
+		// A row that its last record decides is evidence all the same.
+		if slices.Contains(knowsMore, s) && (want.Value == nil || !s.nodes[0].ReplacesRows) {
 			return nil
 		}
 		if kept[s].keepsRow(s, want) { // so do the stores downstream
