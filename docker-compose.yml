@@ -1,5 +1,5 @@
 # For trying things out: Apache Kafka on localhost:9092, one node in KRaft mode with its data in a volume, and a schema registry, which keeps the schemas in Kafka. The
-# registry has the API of Confluent's at http://localhost:8081/apis/ccompat/v6.
+# registry has the API of Confluent's at http://localhost:8081/apis/ccompat/v7.
 #
 #   docker compose up --detach --wait
 #   make demo KAFKA=localhost:9092
@@ -41,16 +41,17 @@ services:
       timeout: 10s
       retries: 12
   registry:
-    image: apicurio/apicurio-registry-kafkasql:2.3.1.Final
+    image: apicurio/apicurio-registry:3.3.3
     depends_on:
       kafka:
         condition: service_healthy
     ports:
       - "127.0.0.1:8081:8080"
     environment:
-      KAFKA_BOOTSTRAP_SERVERS: kafka:19092
+      APICURIO_STORAGE_KIND: kafkasql
+      APICURIO_KAFKASQL_BOOTSTRAP_SERVERS: kafka:19092
     healthcheck:
-      test: ["CMD", "curl", "--fail", "--silent", "http://localhost:8080/apis/ccompat/v6/subjects"]
+      test: ["CMD", "curl", "--fail", "--silent", "http://localhost:8080/apis/ccompat/v7/subjects"]
       interval: 5s
       timeout: 10s
       retries: 24

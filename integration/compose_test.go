@@ -103,15 +103,16 @@ func TestComposeIsConsistent(t *testing.T) {
 func TestComposeHasARegistry(t *testing.T) {
 	c := readCompose(t)
 	r := c.Services["registry"]
+	servers := r.Environment["APICURIO_KAFKASQL_BOOTSTRAP_SERVERS"]
 	if advertised := c.Services["kafka"].Environment["KAFKA_ADVERTISED_LISTENERS"]; !strings.HasSuffix(advertised,
-		"NETWORK://"+r.Environment["KAFKA_BOOTSTRAP_SERVERS"]) {
-		t.Errorf("the registry connects to %q, and Kafka advertises %q", r.Environment["KAFKA_BOOTSTRAP_SERVERS"], advertised)
+		"NETWORK://"+servers) {
+		t.Errorf("the registry connects to %q, and Kafka advertises %q", servers, advertised)
 	}
 	if _, ordered := r.DependsOn["kafka"]; !ordered || !slices.Equal(r.Ports, []string{"127.0.0.1:8081:8080"}) {
 		t.Errorf("the registry starts after %v and has the ports %v", r.DependsOn, r.Ports)
 	}
 	example, err := os.ReadFile("../examples/registry/main.go")
-	if err != nil || !strings.Contains(string(example), `registry.New("http://localhost:8081/apis/ccompat/v6")`) {
+	if err != nil || !strings.Contains(string(example), `registry.New("http://localhost:8081/apis/ccompat/v7")`) {
 		t.Errorf("the example has another address: %v", err)
 	}
 	_, version, _ := strings.Cut(r.Image, ":")

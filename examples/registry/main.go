@@ -70,7 +70,7 @@ func invoices(t topics) (*topology.Topology, error) {
 }
 
 func main() {
-	reg, err := registry.New("http://localhost:8081/apis/ccompat/v6") // Confluent's registry has its API at the root
+	reg, err := registry.New("http://localhost:8081/apis/ccompat/v7") // Confluent's registry has its API at the root
 	if err != nil {
 		log.Fatal(err)
 	}

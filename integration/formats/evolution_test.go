@@ -148,12 +148,13 @@ func TestSchemaChangesAtAStart(t *testing.T) {
 	}
 
 	register(`{"type":"record","name":"Order","fields":[{"name":"cents","type":"long"},{"name":"shop","type":"string","default":"web"}]}`)
-	add := func(_ string, o orderWithShop, sum totalWithOrders) totalWithOrders {
-		return totalWithOrders{sum.Cents + o.Cents, sum.Orders + 1}
+	type total totalWithOrders // the registry refuses a record whose name has changed
+	add := func(_ string, o orderWithShop, sum total) total {
+		return total{sum.Cents + o.Cents, sum.Orders + 1}
 	}
-	same := func(sum totalWithOrders) totalWithOrders { return sum }
+	same := func(sum total) total { return sum }
 	next, err := version(t, s, orderWithShop{5, "bonn"}, add, same)
-	if err != nil || next != (totalWithOrders{10, 1}) {
+	if err != nil || next != (total{10, 1}) {
 		t.Fatalf("fields with defaults were added: %+v, %v, want the total of both versions", next, err)
 	}
 
@@ -164,15 +165,15 @@ func TestSchemaChangesAtAStart(t *testing.T) {
 			t.Errorf("%s: %v, want an error that names topic %s and field %s", what, err, topic, field)
 		}
 	}
-	_, err = version(t, s, orderInText{}, func(_ string, _ orderInText, sum totalWithOrders) totalWithOrders {
+	_, err = version(t, s, orderInText{}, func(_ string, _ orderInText, sum total) total {
 		return sum
 	}, same)
 	refused("a field that is read has another type", err, name+"-orders", "cents")
 	_, err = version(t, s, orderWithShop{}, func(_ string, _ orderWithShop, sum totalWithLatest) totalWithLatest {
 		return sum
-	}, func(totalWithLatest) totalWithOrders { return totalWithOrders{} })
+	}, func(totalWithLatest) total { return total{} })
 	refused("a field of the state has no default", err, name+"-sums-changelog", "latest")
-	_, err = version(t, s, orderWithShop{}, add, func(totalWithOrders) totalWithLatest { return totalWithLatest{} })
+	_, err = version(t, s, orderWithShop{}, add, func(total) totalWithLatest { return totalWithLatest{} })
 	refused("a field that is written has no default", err, name+"-totals", "latest")
 
 	// The same for the other formats, without an application.
@@ -202,7 +203,7 @@ func TestSchemaChangesAtAStart(t *testing.T) {
 	}
 
 	last, err := version(t, s, orderWithShop{5, "bonn"}, add, same)
-	if err != nil || last != (totalWithOrders{15, 2}) {
+	if err != nil || last != (total{15, 2}) {
 		t.Errorf("the version before the refused ones: %+v, %v", last, err)
 	}
 }

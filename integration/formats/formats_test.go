@@ -187,7 +187,7 @@ func TestRecordsAreThoseOfJavaAndPython(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	java := start(t, strings.Replace(r.URL, "/apis/ccompat/v6", "/apis/registry/v2", 1))
+	java := start(t, strings.Replace(r.URL, "/apis/ccompat/v7", "/apis/registry/v3", 1))
 	for name, c := range things() {
 		t.Run("Avro, "+name, func(t *testing.T) { avroAsInJava(t, reg, client, java, strings.ReplaceAll(name, " ", "-"), c) })
 	}

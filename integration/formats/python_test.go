@@ -22,7 +22,7 @@ import (
 	"github.com/kolkstreams/kolk/topology"
 )
 
-// pins are the packages that confluent-kafka needs. These versions need Python 3.11.
+// pins are the packages that confluent-kafka needs. These versions are for Python 3.15.
 //
 //go:embed testdata/pins.txt
 var pins string

@@ -5,8 +5,8 @@
 //	r := registry.Start(t)                         // ends with the test
 //	client, err := sr.NewClient(sr.URLs(r.URL))
 //
-// The first start on a machine builds the server, which takes about two minutes. A start takes 5 to
-// 15 seconds after that, so tests of one kind share a server and have subjects of their own.
+// The first start on a machine downloads 160 MB. A start takes several seconds, so tests of one kind
+// share a server and have subjects of their own.
 //
 // # Differences from Confluent's registry
 //
@@ -36,7 +36,7 @@ import (
 	"github.com/kolkstreams/kolk/integration/wait"
 )
 
-//go:embed pom.xml src
+//go:embed pom.xml
 var files embed.FS
 
 // Registry is a server that runs.
@@ -73,15 +73,14 @@ func Launch(ctx context.Context) (*Registry, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The registry's pom names further repositories, which have nothing that is needed here. The
-	// property turns them off.
-	dir, err := maven.Run(ctx, cache, "registry", files, "-DskipDefault", "package")
+	dir, err := maven.Run(ctx, cache, "registry", files, "dependency:unpack")
 	if err != nil {
-		return nil, fmt.Errorf("build the schema registry: %w", err)
+		return nil, fmt.Errorf("fetch the schema registry: %w", err)
 	}
-	jar := filepath.Join(dir, "target", "quarkus-app", "quarkus-run.jar")
+	jar := filepath.Join(dir, "target", "dependency", "quarkus-run.jar")
 	cmd := exec.Command("java", append(maven.QuickJVM(), "-Xmx256m", "-jar", jar)...)
-	cmd.Env = append(os.Environ(), "HTTP_PORT=0")
+	cmd.Env = append(os.Environ(), "QUARKUS_HTTP_HOST=127.0.0.1", "QUARKUS_HTTP_PORT=0",
+		"QUARKUS_MANAGEMENT_HOST=127.0.0.1", "QUARKUS_MANAGEMENT_PORT=0")
 	r := &Registry{log: &output{address: make(chan string, 1)}}
 	cmd.Stdout, cmd.Stderr = r.log, r.log
 	if r.process, err = child.Start(cmd); err != nil {
@@ -101,7 +100,7 @@ func (r *Registry) ready(ctx context.Context) error {
 	err := started.Until(ctx, func() error {
 		select {
 		case address := <-r.log.address:
-			r.URL = address + "/apis/ccompat/v6"
+			r.URL = address + "/apis/ccompat/v7"
 		default:
 		}
 		if r.URL == "" {
@@ -143,7 +142,7 @@ type output struct {
 	found bool
 }
 
-var listening = regexp.MustCompile(`Listening on: (http://[0-9.:]+)\s`)
+var listening = regexp.MustCompile(`Listening on: (http://[0-9.]+:[0-9]+)\D`)
 
 // Write never fails.
 func (o *output) Write(b []byte) (int, error) {

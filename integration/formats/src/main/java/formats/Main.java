@@ -60,10 +60,6 @@ public final class Main {
         config.put("apicurio.registry.url", url);
         // To register a schema is left to the test, as this library splits schemas into parts, which Confluent's does not.
         config.put("apicurio.registry.find-latest", true);
-        // Records as Confluent's serializers write them: four bytes of the id that Confluent's API knows, and no headers.
-        config.put("apicurio.registry.as-confluent", true);
-        config.put("apicurio.registry.use-id", "contentId");
-        config.put("apicurio.registry.headers.enabled", false);
         serializer.configure(config, false);
         deserializer.configure(config, false);
     }
