@@ -21,7 +21,11 @@ jobs:
       - uses: actions/setup-java@v4
         with:
           distribution: temurin
-          java-version: 17
+          java-version: 25
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
+      - uses: actions/setup-python@v5 # reads .python-version
       - uses: actions/cache@v4
         with:
           path: ~/.cache/kolk # KOLK_CACHE: jars and DuckDB
@@ -42,7 +46,11 @@ jobs:
       - uses: actions/setup-java@v4
         with:
           distribution: temurin
-          java-version: 17
+          java-version: 25
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
+      - uses: actions/setup-python@v5 # reads .python-version
       - uses: actions/cache@v4
         with:
           path: ~/.cache/kolk # KOLK_CACHE: jars and DuckDB
@@ -72,7 +80,11 @@ jobs:
       - uses: actions/setup-java@v4
         with:
           distribution: temurin
-          java-version: 17
+          java-version: 25
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
+      - uses: actions/setup-python@v5 # reads .python-version
       - uses: actions/cache@v4
         with:
           path: ~/.cache/kolk # KOLK_CACHE: jars and DuckDB

@@ -23,8 +23,8 @@ import (
 
 // ErrMissing is in the error of Build when java or mvn is not there. Its text says how to install
 // them.
-var ErrMissing = errors.New("a JDK (17 or later) and Maven are needed; on Debian and Ubuntu: " +
-	"apt-get install default-jdk-headless maven; " +
+var ErrMissing = errors.New("a JDK (25 or later) and Maven are needed; on Debian and Ubuntu: " +
+	"apt-get install openjdk-25-jdk-headless maven; " +
 	"on macOS: brew install openjdk maven; KAFKA=host:port names a running cluster, " +
 	"for all but the tests that stop brokers")
 

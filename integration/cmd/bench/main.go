@@ -10,7 +10,7 @@
 //	go run ./cmd/bench -against HEAD~1                           # kolk against itself at another commit
 //	go run ./cmd/bench -with other="/path/to/contender --flag"   # any program that follows the contract
 //
-// It needs Linux, Java 17 or later and Maven. KAFKA=host:port uses a cluster that runs already. The
+// It needs Linux, Java 25 or later and Maven. KAFKA=host:port uses a cluster that runs already. The
 // status is 1 if a result was wrong.
 package main
 

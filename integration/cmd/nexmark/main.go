@@ -6,7 +6,7 @@
 //	go run ./cmd/nexmark -growth
 //	go run ./cmd/nexmark -against HEAD~1
 //
-// It needs Linux, Java 17 or later, Maven, and Python with pip. KAFKA=host:port uses a cluster that
+// It needs Linux, Java 25 or later, Maven, and Python with pip. KAFKA=host:port uses a cluster that
 // runs already. The status is 1 if a result was wrong.
 package main
 
