@@ -146,11 +146,11 @@ func schemaFor[T any](name avro.SchemaOpt) (*avro.Schema, error) {
 	if err == nil {
 		return s, nil
 	}
-	if s, err = avro.SchemaFor[T](name, anyName); err != nil {
-		// The dot in a type argument opens a namespace, which hides the types within from the others.
-		if s, _ = avro.SchemaFor[T](name, anyName, avro.WithNamespace("_")); s == nil {
-			return nil, err
-		}
+	// The dot in a type argument opens a namespace. Without one of their own, the types within would
+	// inherit it.
+	s, err = avro.SchemaFor[T](name, anyName, avro.WithNamespace("_"))
+	if err != nil {
+		return nil, err
 	}
 	return avro.Parse(edit{
 		name: func(name string) string { return legalName(qualifier.ReplaceAllString(name, "")) },
