@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto"
+	"crypto/sha1"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
@@ -13,12 +14,14 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 
 	jks "github.com/pavlo-v-chernykh/keystore-go/v4"
 	"github.com/youmark/pkcs8"
 	"software.sslmate.com/src/go-pkcs12"
 )
+
+// jksSalt stands between the password and the content in the digest of a JKS file.
+const jksSalt = "Mighty Aphrodite"
 
 var (
 	jksMagic = []byte{0xfe, 0xed, 0xfe, 0xed}
@@ -116,9 +119,13 @@ func readPKCS12(data []byte, password string) (Store, error) {
 
 func readJKS(data []byte, password string, keyPassword *string) (s Store, err error) {
 	ks := jks.New(jks.WithOrderedAliases())
-	// Without a password, Java reads a store and does not check its digest.
-	err = ks.Load(bytes.NewReader(data), []byte(password))
-	if err != nil && (password != "" || !strings.Contains(err.Error(), "invalid digest")) {
+	if password == "" && len(data) > sha1.Size {
+		// Without a password, Java does not check the digest. The library does, so it gets one that fits.
+		content := data[:len(data)-sha1.Size]
+		digest := sha1.Sum(slices.Concat([]byte(jksSalt), content))
+		data = slices.Concat(content, digest[:])
+	}
+	if err := ks.Load(bytes.NewReader(data), []byte(password)); err != nil {
 		return s, errPassword
 	}
 	var found []jks.Certificate
