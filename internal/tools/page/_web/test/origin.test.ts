@@ -18,7 +18,7 @@ after(() => {
 });
 
 /** Returns what a script of the page learns from a request. */
-const ask = (page: Page, path: string, init: RequestInit = {}) =>
+const ask = (page: Page, path: string, init: Omit<RequestInit, "body" | "signal"> & { body?: string } = {}) =>
   page.evaluate(
     ({ url, init }) =>
       fetch(url, init).then(
