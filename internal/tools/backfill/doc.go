@@ -96,7 +96,7 @@
 // million records under 1,000 records a second took 1.6 times as long as the first run. It paused
 // for 5.4 s, and took 230 MiB with a Memory of 256 MiB.
 //
-// With Options.All and two records for each key, it took 221 MiB for 100,000 keys and for a
-// million, and 12 and 14 CPU seconds for a million records. That machine was too busy to time
-// the pause.
+// With Options.All and two records for each key, a million keys took 16 s and 221 MiB, and ten
+// million 169 s and 222 MiB. Both are under twice the time of the first run. From the pause to the
+// end of the next start, nothing was processed for 5.3 s and for 33 s.
 package backfill
