@@ -189,12 +189,18 @@ func (s *restore) take(got fetched, apply func([]Record) error) error {
 	return nil
 }
 
+// The first fetch of a range with at most shortRange offsets asks for shortFetch bytes.
+const shortRange, shortFetch = 128, 64 << 10
+
 // start starts a fetch in the background. The caller must have acquired a slot for it, and releases
 // the slot after the records were applied. The fetch ends with the Reader and not with this
 // restore: a cancelled request may close the connection that all restores share.
 func (s *restore) start(offset int64) chan fetched {
 	ch := make(chan fetched)
 	size := s.r.fetchSize()
+	if offset == s.logRange.From && s.logRange.End-offset <= shortRange {
+		size = shortFetch // a full fetch would decode thousands of records after the range
+	}
 	run := func() {
 		got := s.r.fetch(&s.source, offset, size)
 		select {
