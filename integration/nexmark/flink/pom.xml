@@ -2,7 +2,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>com.github.kolkstreams</groupId><artifactId>nexmark-flink</artifactId><version>1</version>
   <properties>
-    <maven.compiler.source>25</maven.compiler.source><maven.compiler.target>17</maven.compiler.target>
+    <maven.compiler.source>25</maven.compiler.source><maven.compiler.target>25</maven.compiler.target>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <flink>2.3.0</flink>
   </properties>
