@@ -119,9 +119,11 @@ func readPKCS12(data []byte, password string) (Store, error) {
 
 func readJKS(data []byte, password string, keyPassword *string) (s Store, err error) {
 	ks := jks.New(jks.WithOrderedAliases())
-	if password == "" && len(data) > sha1.Size {
+	if password == "" {
 		// Without a password, Java does not check the digest. The library does, so it gets one that fits.
-		content := data[:len(data)-sha1.Size]
+		unread := bytes.NewReader(data)
+		_ = ks.Load(unread, nil) // finds the end of the digest, which a line break may follow
+		content := data[:max(0, len(data)-unread.Len()-sha1.Size)]
 		digest := sha1.Sum(slices.Concat([]byte(jksSalt), content))
 		data = slices.Concat(content, digest[:])
 	}
