@@ -3,6 +3,7 @@
 package backfills
 
 import (
+	"cmp"
 	"testing"
 	"time"
 
@@ -92,6 +93,35 @@ func TestBackfillLeavesAJoinedTableThatIsOlderThanItsInput(t *testing.T) {
 	})
 	withCutPrices(t, "wrong prices", 5, func(w *world, _ func(topic, key, value string)) {
 		w.exits(verbs.Negative, execute+"owed --allow-missing-history", `store "fees" upstream has other rows`)
+	})
+}
+
+// Retention has removed the rate, so the recomputed fee is no evidence against the stored one.
+func TestBackfillLeavesAJoinedTableThatHasLookedUpALostRow(t *testing.T) {
+	inWorld(t, "rates", func(b build) {
+		rates := b.Stream(topology.JSONTopic[int]("rates")).ToTable("rates", few)
+		fees := b.Stream(topology.JSONTopic[int]("prices")).LeftJoinTable(rates, func(price int, rate *int) int {
+			return price * *cmp.Or(rate, new(1))
+		}).ToTable("fees", few)
+		b.Stream(topology.JSONTopic[int]("orders")).JoinTable(fees, func(n, fee int) int { return n * fee }).
+			GroupByKey().Reduce("owed", few, func(sum, fee int) int { return sum + fee })
+	}, func(w *world) {
+		for _, topic := range []string{"rates", "prices", "orders"} {
+			w.Create(topic, 1)
+		}
+		w.deploy(false)
+		for _, topic := range []string{"rates", "prices", "orders"} {
+			w.SendAtOnce(&kgo.Record{Topic: topic, Key: []byte("ann"), Value: []byte("2")})
+			w.Wait(5 * time.Second)
+		}
+		var cut kadm.Offsets
+		cut.AddOffset("rates", 0, 1, -1)
+		_, err := w.Admin.DeleteRecords(w.T.Context(), cut)
+		w.OK(err)
+		w.exits(0, execute+"owed --allow-missing-history")
+		if fees := w.Read("app-fees-changelog"); len(fees) != 1 || string(fees[0].Value) != "4" {
+			t.Errorf("the fees are %v, want only 4", fees)
+		}
 	})
 }
 

@@ -98,6 +98,14 @@ func (s *scope) replaced() []*store {
 	return filter(s.stores, func(x *store) bool { return x.isReplaced })
 }
 
+// hasLastRecords reports whether each row of a table depends only on the last record of its key.
+func (s *scope) hasLastRecords(table *store) bool {
+	return !slices.ContainsFunc(s.Upstream(nil, table.nodes...), func(n *graph.Node) bool {
+		hasHistory := n.WrittenStore != "" && !n.ReplacesRows || n.IsProcessor || n.LooksUpRows
+		return hasHistory || n.Keys == graph.OtherKeys || len(n.Parents) > 1
+	})
+}
+
 // shareKeys reports whether two operators get their keys from the same node.
 func (s *scope) shareKeys(a, b []*graph.Node) bool {
 	setsKeys := func(n *graph.Node) bool { return n.Keys == graph.OtherKeys }

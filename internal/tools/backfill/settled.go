@@ -183,12 +183,12 @@ func (x *execution) checkUpstream(ctx context.Context, h horizons, at recompute.
 	}
 	// Such a table has right rows that its input has lost, and to replace it would delete them.
 	knowsMore := filter(x.scope.stores, func(s *store) bool { return s.isLookedUp && len(x.reach.Of(s.nodes...)) > 0 })
+	copies := filter(knowsMore, x.scope.hasLastRecords) // their recomputed rows are evidence all the same
 	return x.ledger.walkStores(func(s *store, want, got row) error {
 		if s.isReplaced || s.isOfProcessor || s.holdsRecords() || x.isAlike(s, h, want, got) {
 			return nil
 		}
-		// A row that its last record decides is evidence all the same.
-		if slices.Contains(knowsMore, s) && (want.Value == nil || !s.nodes[0].ReplacesRows) {
+		if slices.Contains(knowsMore, s) && (want.Value == nil || !slices.Contains(copies, s)) {
 			return nil
 		}
 		if kept[s].keepsRow(s, want) { // so do the stores downstream
