@@ -35,6 +35,9 @@ func (t *Task) process(now int64) (did bool, err error) {
 	defer t.recoverError("process", &err)
 	t.globals.Pin()
 	hasFilled := len(t.fills) > 0 && t.fillStep() // records need not wait for the whole fill
+	if hasFilled && t.env.IsReplay {
+		return true, nil // it has called for what is due, and the next record may not have its turn
+	}
 	if t.clocks.MustContinue() {
 		t.clocks.Continue()
 		return true, nil

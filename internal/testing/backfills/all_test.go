@@ -625,3 +625,27 @@ func TestReconcileNamesTableForLastValuesAfterPastEvents(t *testing.T) {
 		w.exits(0, "reconcile --table app.finals")
 	})
 }
+
+// The first row waits for its turn in the recomputation too, where the third one overtakes it.
+func TestAllSortsTheFirstRowOfAGroupedTable(t *testing.T) {
+	inWorld(t, "groups", func(b build) {
+		rows := topology.JSONTopic[int64]("rows").TimedBy(func(_ string, ms int64) time.Time { return time.UnixMilli(ms) })
+		changes := b.Table("rows", rows, few).GroupBy(func(_ string, ms int64) (string, int64) { return fmt.Sprint(ms), ms }).
+			Max("latest", few, func(ms int64) int64 { return ms }).
+			Changes(func(string, topology.Change[int64]) string { return "changed" })
+		changes.To(output[string, string](b, ".finals"))
+		changes.GroupByKey().Reduce("last", few, func(_, next string) string { return next }) // needs order
+	}, func(w *world) {
+		w.isOrdered, w.delay = true, 3*time.Second
+		w.Create("rows", 1)
+		w.deploy(false)
+		for _, age := range []int64{0, 0, 2000} {
+			w.SendAtOnce(&kgo.Record{Topic: "rows", Key: []byte("b"), Value: fmt.Append(nil, time.Now().UnixMilli()-age)})
+		}
+		w.Wait(20 * time.Second)
+		w.repair("--send-past app.finals", "Records sent to app.finals: 0.")
+		if events := w.Read("app.finals"); len(events) != 1 {
+			t.Errorf("there are %d events, want only that of the last row", len(events))
+		}
+	})
+}
