@@ -142,17 +142,10 @@ func (s *store) windowedNodes() []*graph.Node {
 	return s.nodes
 }
 
-func writesTable(n *graph.Node) bool { return n.WrittenStore != "" && n.SendsUpdates() }
-
 // windowsBefore returns the last aggregations before some sinks, as far as they have windows.
 func (s *scope) windowsBefore(sinks []*graph.Node) []*graph.Node {
-	return filter(s.records.Upstream(writesTable, sinks...), func(n *graph.Node) bool {
-		return writesTable(n) && s.StoreOf(n).Layout.Form.Tail() > 0
+	isTable := func(n *graph.Node) bool { return n.WrittenStore != "" && n.SendsUpdates() }
+	return filter(s.records.Upstream(isTable, sinks...), func(n *graph.Node) bool {
+		return isTable(n) && s.StoreOf(n).Layout.Form.Tail() > 0
 	})
-}
-
-// sendsFinals reports whether some sinks get the final results of such an aggregation.
-func (s *scope) sendsFinals(sinks []*graph.Node) bool {
-	isFinal := func(n *graph.Node) bool { return n.Sends == graph.Finals }
-	return len(s.windowsBefore(sinks)) > 0 && slices.ContainsFunc(s.records.Upstream(writesTable, sinks...), isFinal)
 }

@@ -123,7 +123,8 @@ func (x *execution) outputWriter(out *output, erased *erasedFilter, send func(ro
 	out.Sent, out.Unmatched, out.Unchecked, out.Withheld, out.Kept, out.Absent = 0, 0, 0, 0, 0, 0
 	codecs, _ := x.catalog.Topic(out.Name)
 	knowsAllKeys := x.knowsAllKeys(out)
-	hasSavedResults := out.HasEvents && x.o.Start != nil && x.scope.sendsFinals(out.sinks)
+	// Without their windows in the keys, several results of a group need not replace each other.
+	hasSavedResults := out.HasOnePerKey && x.o.Start != nil
 	hasValue := func(r row) bool { return r.Value != nil }
 	return func(want, got []row) error {
 		var missing []row
