@@ -155,11 +155,13 @@ func inTopic(all []*kgo.Record, topic string) []*kgo.Record {
 }
 
 func (s *run) compareOutput(x catalog.Comparison, got, want []*kgo.Record) error {
-	if i := slices.IndexFunc(got, s.isCorrection); i >= 0 && !x.IsAffected {
-		return fmt.Errorf("was right, but has got the correction %s", eventOf(got[i]))
-	}
 	gets := s.twin.gets[x.Output]
+	// The final result of a window with the right value is not sent again for its timestamp.
+	hasFinals := x.HasWindows && reconcile.ShapeOf(s.twin.graph, x.Output+twinSuffix).HasOnePerKey
+	// A right output may get from the repair what was still waiting in the pause, but nothing twice.
 	switch {
+	case !x.IsAffected && hasFinals && !x.HasSameUpdates: // order decides their timestamps
+		return compareCounts(countValues(got), countValues(want))
 	case !x.IsAffected && (x.HasSameUpdates || !x.IsTable && !x.MayShowRows):
 		return compareCounts(countEvents(got), countEvents(want))
 	case x.IsTable, !x.IsAffected:
@@ -175,8 +177,6 @@ func (s *run) compareOutput(x catalog.Comparison, got, want []*kgo.Record) error
 		return nil
 	}
 	count := countEvents
-	// The final result of a window with the right value is not sent again for its timestamp.
-	hasFinals := x.HasWindows && reconcile.ShapeOf(s.twin.graph, x.Output+twinSuffix).HasOnePerKey
 	if hasFinals {
 		count = countValues
 	}
