@@ -158,7 +158,8 @@ func (s *run) compareOutput(x catalog.Comparison, got, want []*kgo.Record) error
 	gets := s.twin.gets[x.Output]
 	// The final result of a window with the right value is not sent again for its timestamp.
 	hasFinals := x.HasWindows && reconcile.ShapeOf(s.twin.graph, x.Output+twinSuffix).HasOnePerKey
-	// A right output may get from the repair what was still waiting in the pause, but nothing twice.
+	// A right output may get from the repair what was still waiting in the pause. A repeat shows
+	// unless only its rows can be compared.
 	switch {
 	case !x.IsAffected && hasFinals && !x.HasSameUpdates: // order decides their timestamps
 		return compareCounts(countValues(got), countValues(want))
