@@ -649,3 +649,29 @@ func TestAllSortsTheFirstRowOfAGroupedTable(t *testing.T) {
 		}
 	})
 }
+
+// The topic has the right result, and then the correction of a repair with a wrong build.
+func TestAllWithTableRepeatsAFinalResultThatWasReplaced(t *testing.T) {
+	factor := int64(1)
+	inWorld(t, "finals", func(b build) {
+		by := factor
+		b.Stream(usage).MapValues(func(n int64) int64 { return n * by }).GroupByKey().
+			Windowed(window.Tumbling(time.Minute)).Reduce("s", sum).Final().
+			To(windowed[int64](b, ".finals"))
+	}, func(w *world) {
+		w.deploy(false)
+		for range 2 {
+			w.now = w.now.Add(time.Hour)
+			w.sendAt("a", 1)
+		}
+		factor = 2
+		w.deploy(false)
+		w.repair("--send-past app.finals", "Records sent to app.finals: 1.")
+		factor = 1
+		w.deploy(false)
+		w.repair("--table app.finals", "Records sent to app.finals: 1.")
+		if all := w.Read("app.finals"); len(all) != 3 || !slices.Equal(all[2].Value, all[0].Value) {
+			t.Errorf("the results are %v, want the first one again", all)
+		}
+	})
+}

@@ -44,7 +44,7 @@ func newLedger(p *Plan) *ledger {
 	}
 	for _, out := range p.outputs {
 		k := tableRows
-		if out.HasOnePerKey {
+		if out.HasEvents && out.HasOnePerKey { // with Options.Tables, only the last result counts
 			k = finals
 		} else if out.HasEvents {
 			k = events

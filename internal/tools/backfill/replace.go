@@ -124,7 +124,7 @@ func (x *execution) outputWriter(out *output, erased *erasedFilter, send func(ro
 	codecs, _ := x.catalog.Topic(out.Name)
 	knowsAllKeys := x.knowsAllKeys(out)
 	// Without their windows in the keys, several results of a group need not replace each other.
-	hasSavedResults := out.HasOnePerKey && x.o.Start != nil
+	hasSavedResults := out.HasEvents && out.HasOnePerKey && x.o.Start != nil
 	hasValue := func(r row) bool { return r.Value != nil }
 	return func(want, got []row) error {
 		var missing []row

@@ -98,7 +98,8 @@ func (s *scope) replaced() []*store {
 	return filter(s.stores, func(x *store) bool { return x.isReplaced })
 }
 
-// hasLastRecords reports whether each row of a table depends only on the last record of its key.
+// hasLastRecords reports whether each row of a table depends only on the last record of its key
+// that reaches it.
 func (s *scope) hasLastRecords(table *store) bool {
 	return !slices.ContainsFunc(s.Upstream(nil, table.nodes...), func(n *graph.Node) bool {
 		hasHistory := n.WrittenStore != "" && !n.ReplacesRows || n.IsProcessor || n.LooksUpRows
