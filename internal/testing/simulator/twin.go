@@ -155,11 +155,14 @@ func inTopic(all []*kgo.Record, topic string) []*kgo.Record {
 }
 
 func (s *run) compareOutput(x catalog.Comparison, got, want []*kgo.Record) error {
+	if !x.IsAffected {
+		if err := s.checkEarlyResults(got, want); err != nil {
+			return err
+		}
+	}
 	gets := s.twin.gets[x.Output]
 	// The final result of a window with the right value is not sent again for its timestamp.
 	hasFinals := x.HasWindows && reconcile.ShapeOf(s.twin.graph, x.Output+twinSuffix).HasOnePerKey
-	// A right output may get from the repair what was still waiting in the pause. A repeat shows
-	// unless only its rows can be compared.
 	switch {
 	case !x.IsAffected && hasFinals && !x.HasSameUpdates: // order decides their timestamps
 		return compareCounts(countValues(got), countValues(want))
@@ -195,6 +198,18 @@ func (s *run) compareOutput(x catalog.Comparison, got, want []*kgo.Record) error
 		}
 	}
 	return compareCounts(count(got), allowed)
+}
+
+// checkEarlyResults checks the corrections of an output that was right. A repair may send a result
+// that was still waiting in the pause, but only one that the twin has, and no more often.
+func (s *run) checkEarlyResults(got, want []*kgo.Record) error {
+	sent, wanted := countEvents(got), countEvents(want)
+	for _, r := range got {
+		if event := eventOf(r); s.isCorrection(r) && sent[event] > wanted[event] {
+			return fmt.Errorf("was right, but has got the correction %s", event)
+		}
+	}
+	return nil
 }
 
 // overwritten returns the right events after which the wrong function has sent another one with the
