@@ -23,10 +23,13 @@ import (
 const accepting = " --allow-missing-history"
 
 // expire removes the first records of the partitions of usage, as retention does.
-func (w *world) expire(counts ...int64) {
+func (w *world) expire(counts ...int64) { w.expireIn("usage", counts...) }
+
+// expireIn is expire for any topic.
+func (w *world) expireIn(topic string, counts ...int64) {
 	var at kadm.Offsets
 	for partition, n := range counts {
-		at.AddOffset("usage", int32(partition), n, -1)
+		at.AddOffset(topic, int32(partition), n, -1)
 	}
 	_, err := w.Admin.DeleteRecords(w.T.Context(), at)
 	w.OK(err)

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
@@ -114,10 +113,7 @@ func TestBackfillLeavesAJoinedTableThatHasLookedUpALostRow(t *testing.T) {
 			w.SendAtOnce(&kgo.Record{Topic: topic, Key: []byte("ann"), Value: []byte("2")})
 			w.Wait(5 * time.Second)
 		}
-		var cut kadm.Offsets
-		cut.AddOffset("rates", 0, 1, -1)
-		_, err := w.Admin.DeleteRecords(w.T.Context(), cut)
-		w.OK(err)
+		w.expireIn("rates", 1)
 		w.exits(0, execute+"owed --allow-missing-history")
 		if fees := w.Read("app-fees-changelog"); len(fees) != 1 || string(fees[0].Value) != "4" {
 			t.Errorf("the fees are %v, want only 4", fees)
@@ -148,10 +144,7 @@ func withCutPrices(t *testing.T, name string, surcharge int, body func(*world, f
 		send("prices", "bob", "7")
 		send("prices", "ann", "100")
 		send("orders", "ann", "1")
-		var cut kadm.Offsets
-		cut.AddOffset("prices", 0, 1, -1)
-		_, err := w.Admin.DeleteRecords(w.T.Context(), cut)
-		w.OK(err)
+		w.expireIn("prices", 1)
 		w.deploy(false)
 		body(w, send)
 	})

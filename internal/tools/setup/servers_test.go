@@ -88,6 +88,7 @@ func newPKI(t *testing.T) pki {
 		"ca.p12":   string(must(pkcs12.Modern.EncodeTrustStore([]*x509.Certificate{ca.Leaf}, "madeup"))),
 		"user.p12": string(must(pkcs12.Modern.Encode(client.PrivateKey, client.Leaf, []*x509.Certificate{ca.Leaf}, "madeup"))),
 		"user.jks": asJKS("a"), "two.jks": asJKS("a", "b"), "cut.jks": asJKS("a")[:100], "text": "madeup",
+		"line.jks": asJKS() + "\n",
 		"user.crt": asPEM("CERTIFICATE", client.Leaf.Raw), "user.key": asPEM("PRIVATE KEY", key),
 		"locked.key": asPEM("ENCRYPTED PRIVATE KEY", must(pkcs8.MarshalPrivateKey(client.PrivateKey, []byte("madeup-key"), nil))),
 	}}
@@ -155,6 +156,7 @@ func TestHandshakeWithEachKindOfStore(t *testing.T) {
 		"PEM in lines of librdkafka": {file: "ssl.ca.pem=" + inline("ca.pem", `\n`) + "ssl.key.pem=" + inline("user.key", `\n`) +
 			"ssl.certificate.pem=" + inline("user.crt", " ")},
 		"directory":          {file: user + "ssl.ca.location=DIR/"},
+		"JKS and a newline":  {file: user + "ssl.truststore.location=DIR/line.jks"},
 		"DER":                {file: user + "ssl.ca.location=DIR/ca.der"},
 		"one store for both": {file: inJKS + "ssl.key.password=madeup-key\nssl.truststore.location=DIR/user.jks"},
 		"unknown CA":         {user, "failed to verify certificate"},
