@@ -36,7 +36,8 @@ func (t *Task) process(now int64) (did bool, err error) {
 	t.globals.Pin()
 	hasFilled := len(t.fills) > 0 && t.fillStep() // records need not wait for the whole fill
 	if hasFilled && t.env.IsReplay {
-		return true, nil // it has called for what is due, and the next record may not have its turn
+		// A replay also calls Process for the fill alone. The next record would then be out of order.
+		return true, nil
 	}
 	if t.clocks.MustContinue() {
 		t.clocks.Continue()

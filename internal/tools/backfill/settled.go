@@ -181,14 +181,15 @@ func (x *execution) checkUpstream(ctx context.Context, h horizons, at recompute.
 	for _, s := range x.scope.stores {
 		kept[s] = new(x.keepingOf(s.nodes, s.windowedNodes(), at))
 	}
-	// Such a table has right rows that its input has lost, and to replace it would delete them.
-	knowsMore := filter(x.scope.stores, func(s *store) bool { return s.isLookedUp && len(x.reach.Of(s.nodes...)) > 0 })
-	copies := filter(knowsMore, x.scope.hasLastRecords) // their recomputed rows are evidence all the same
+	// A joined table whose input lacks history can differ and still be right. Its recomputed rows are
+	// compared only if they do not depend on the missing records.
+	lacking := filter(x.scope.stores, func(s *store) bool { return s.isLookedUp && len(x.reach.Of(s.nodes...)) > 0 })
+	exact := filter(lacking, x.scope.hasLastRecords)
 	return x.ledger.walkStores(func(s *store, want, got row) error {
 		if s.isReplaced || s.isOfProcessor || s.holdsRecords() || x.isAlike(s, h, want, got) {
 			return nil
 		}
-		if slices.Contains(knowsMore, s) && (want.Value == nil || !slices.Contains(copies, s)) {
+		if slices.Contains(lacking, s) && (want.Value == nil || !slices.Contains(exact, s)) {
 			return nil
 		}
 		if kept[s].keepsRow(s, want) { // so do the stores downstream
