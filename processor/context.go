@@ -63,9 +63,7 @@ func (c *FixedKeyContext[K, V2]) Record(key K, value V2, at time.Time) FixedKeyR
 	if err := engine.CheckOf(&c.check, key); err != nil {
 		current.Throw(err)
 	}
-	r := FixedKeyRecord[K, V2]{Value: value, Time: at}
-	engine.SetFixedKey(&r, key, false)
-	return r
+	return FixedKeyRecord[K, V2]{Value: value, Time: at, fixed: engine.NewFixedKey(key, false)}
 }
 
 type contextNode = engine.ContextNode

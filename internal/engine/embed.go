@@ -72,9 +72,12 @@ type FixedKey[K comparable] struct {
 
 func (f *FixedKey[K]) fixedKey() *FixedKey[K] { return f }
 
+// NewFixedKey returns the key for a record.
+func NewFixedKey[K comparable](k K, null bool) FixedKey[K] { return FixedKey[K]{k, null, true} }
+
 // SetFixedKey sets the key of a record.
 func SetFixedKey[K comparable](r interface{ fixedKey() *FixedKey[K] }, k K, null bool) {
-	*r.fixedKey() = FixedKey[K]{k, null, true}
+	*r.fixedKey() = NewFixedKey(k, null)
 }
 
 // KeyOf returns a record's key and whether it is null. set is false if SetFixedKey was never

@@ -50,7 +50,8 @@ func ProcessValues[P processor.FixedKeyProcessor[K, V, V2], K comparable, V, V2 
 		}
 		return p, nil
 	})
-	return receiveOrFail(t, n, func(r *engine.Rec, k K, v V) error { return p.Process(ctx, fixedKeyRecord(r, k, v)) })
+	x := new(processor.FixedKeyRecord[K, V])
+	return receiveOrFail(t, n, func(r *engine.Rec, k K, v V) error { return p.Process(ctx, fixedKeyRecord(x, r, k, v)) })
 }
 
 // makeProcessor calls begin when the task begins. begin makes a processor and calls its Init. The

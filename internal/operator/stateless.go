@@ -149,7 +149,7 @@ func MapRecord[K comparable, V any, K2 comparable, V2 any](
 		}
 		t.Clocks().NoteTime(at)
 		previous := *r
-		r.Time, r.NullKey, r.Headers = at, x.NullKey, engine.HeadersOf(&x.Headers)
+		r.Time, r.NullKey, r.Headers = at, x.NullKey, headerList(x.Headers)
 		next(r, x.Key, x.Value)
 		*r = previous
 	}
@@ -164,8 +164,11 @@ func MapRecordValues[K comparable, V, V2 any](
 	next engine.Receive[K, V2],
 ) engine.Receive[K, V] {
 	call := call1(t, n, f)
+	var in processor.FixedKeyRecord[K, V]
+	var x processor.FixedKeyRecord[K, V2] // its address would allocate one for each record
 	return func(r *engine.Rec, k K, v V) {
-		x, done := call(r, fixedKeyRecord(r, k, v))
+		var done bool
+		x, done = call(r, fixedKeyRecord(&in, r, k, v))
 		if !done {
 			return
 		}
@@ -180,7 +183,7 @@ func MapRecordValues[K comparable, V, V2 any](
 		}
 		t.Clocks().NoteTime(at)
 		previous := *r
-		r.Time, r.Headers = at, engine.HeadersOf(&x.Headers)
+		r.Time, r.Headers = at, headerList(x.Headers)
 		next(r, k, x.Value)
 		*r = previous
 	}
@@ -307,20 +310,32 @@ func DropNullKeys(t *engine.Context, n *graph.Node, next func(*engine.Rec)) func
 
 // RecordOf returns a record as the functions of users get it.
 func RecordOf[K comparable, V any](r *engine.Rec, k K, v V) processor.Record[K, V] {
-	x := processor.Record[K, V]{Key: k, Value: v, Time: instant(r.Time), NullKey: r.NullKey}
-	if r.Headers != nil {
-		engine.SetHeaders(&x.Headers, r.Headers)
-	}
-	return x
+	return processor.Record[K, V]{Key: k, Value: v, Time: instant(r.Time), NullKey: r.NullKey, Headers: userHeaders(r)}
 }
 
-func fixedKeyRecord[K comparable, V any](r *engine.Rec, k K, v V) processor.FixedKeyRecord[K, V] {
-	x := processor.FixedKeyRecord[K, V]{Value: v, Time: instant(r.Time)}
-	engine.SetFixedKey(&x, k, r.NullKey)
-	if r.Headers != nil {
-		engine.SetHeaders(&x.Headers, r.Headers)
+// userHeaders and headerList are not generic. In a user's package, the compiler may not inline the
+// functions of package engine, and each record would then be allocated.
+//
+//go:noinline
+func userHeaders(r *engine.Rec) processor.Headers {
+	if r.Headers == nil {
+		return processor.Headers{}
 	}
-	return x
+	var h processor.Headers
+	engine.SetHeaders(&h, r.Headers)
+	return h
+}
+
+//go:noinline
+func headerList(h processor.Headers) []engine.Header { return engine.HeadersOf(&h) }
+
+// fixedKeyRecord is RecordOf for a FixedKeyRecord. It builds that in x, which saves an allocation.
+func fixedKeyRecord[K comparable, V any](
+	x *processor.FixedKeyRecord[K, V], r *engine.Rec, k K, v V,
+) processor.FixedKeyRecord[K, V] {
+	x.Value, x.Time, x.Headers = v, instant(r.Time), userHeaders(r)
+	engine.SetFixedKey(x, k, r.NullKey)
+	return *x
 }
 
 func instant(ms int64) time.Time { return time.UnixMilli(ms).UTC() }

@@ -14,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/store/memstore"
@@ -113,6 +114,24 @@ func counting(b *topology.Builder) {
 		To(sums)
 }
 
+type (
+	record      = processor.Record[int64, int64]
+	fixedRecord = processor.FixedKeyRecord[int64, int64]
+
+	passRecords struct{}
+	passValues  struct{}
+)
+
+func (passRecords) Process(ctx *processor.Context[int64, int64], r record) error {
+	ctx.Forward(r)
+	return nil
+}
+
+func (passValues) Process(ctx *processor.FixedKeyContext[int64, int64], r fixedRecord) error {
+	ctx.Forward(r)
+	return nil
+}
+
 // Operators process a record without an allocation, whatever the error policy is.
 func TestNoAllocations(t *testing.T) {
 	for _, c := range []struct {
@@ -125,6 +144,16 @@ func TestNoAllocations(t *testing.T) {
 				Map(func(k, v int64) (int64, int64) { return v, k }).MapWithKey(func(k, v int64) int64 { return k + v }).Split()
 			odd := split.Branch("odd", func(_, v int64) bool { return v%2 == 1 })
 			odd.Merge(split.Rest()).To(sums)
+		}},
+		{"processor", func(b *topology.Builder) {
+			b.Stream(numbers).Process("pass", func() passRecords { return passRecords{} }).Stream.To(sums)
+		}},
+		{"processor of values", func(b *topology.Builder) {
+			b.Stream(numbers).ProcessValues("pass", func() passValues { return passValues{} }).Stream.To(sums)
+		}},
+		{"whole records", func(b *topology.Builder) {
+			b.Stream(numbers).FilterRecord(func(r record) bool { return r.Value >= 0 }).
+				MapRecord(func(r record) record { return r }).MapRecordValues(func(r fixedRecord) fixedRecord { return r }).To(sums)
 		}},
 		{"aggregate", func(b *topology.Builder) {
 			b.Stream(numbers).GroupByKey().Aggregate("sum", serde.Int64(), store.FiniteKeys(1000), func(_, v, sum int64) int64 { return sum + v }).
