@@ -20,7 +20,8 @@
 // wait in the worker. That is until shortly before its next commit, or before its next timer of the
 // wall clock. Then it fetches them, asks for one survey if its tasks need one, and processes them.
 //
-// With the default interval of 100 ms, such an interval looks like this:
+// Such an interval begins with the last commit, up to half of its length before that has ended. With
+// the default of 100 ms, the rest looks like this:
 //
 //	commit ends        asleep: no requests        fetch, survey, process    commit begins
 //	|---------------------------------------------|<------ the lead ------>|

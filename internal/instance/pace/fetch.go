@@ -119,13 +119,14 @@ func (p *Pacer) PlanWakeUp(w Worker, c Commit) {
 	if !p.light.isSteady(now) {
 		return
 	}
-	commitAt, lead := now.Add(every), p.light.lead(now, every)
+	// Else the time of each commit would add to the wait of a record, at each repartition topic again.
+	commitAt, lead := now.Add(every-min(c.Took, every/2)), p.light.lead(now, every)
 	// Workers that commit at different times would each need a survey of their own.
 	if p.light.needsSurveys(now, every) {
 		lead = lead.Truncate(leadStep) + leadStep
-		shared := p.config.Instance.join(now.Add(lead), commitAt)
-		p.headStart, commitAt = commitAt.Sub(shared), shared
+		commitAt = p.config.Instance.join(now.Add(lead), commitAt)
 	}
+	p.headStart = now.Add(every).Sub(commitAt)
 	fetchAt := p.leadTimers(w, commitAt.Add(-lead))
 	p.wakeUp = wakeUp{fetchAt: fetchAt, commitAt: commitAt, pollEvery: p.pollEvery(w)}
 }

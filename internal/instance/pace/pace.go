@@ -89,7 +89,7 @@ type Pacer struct {
 	interval  interval
 	extension extension
 	began     time.Time // the current interval
-	// headStart makes the next interval shorter, so that it ends with those of the other workers.
+	// headStart makes the next interval shorter in light traffic: see PlanWakeUp.
 	headStart time.Duration
 
 	light  lightTraffic
