@@ -39,10 +39,13 @@ func (pl *places) open(h *host, s *sources, a *agenda) {
 }
 
 // forgetPlace is called whenever the operators are built.
-func (pl *places) forgetPlace() { pl.stamper.Begin(order.Unordered()) }
+func (pl *places) forgetPlace() {
+	none := order.Unordered()
+	pl.stamper.Begin(&none.Place, none.Flags, 0)
+}
 
 // beginPlace gives the results from now on the place of an input's head.
-func (pl *places) beginPlace(input int) { pl.stamper.Begin(pl.queues.ChosenStamp(input)) }
+func (pl *places) beginPlace(input int) { pl.queues.BeginResults(input, &pl.stamper) }
 
 // noteSetBack says that user code has given a record an earlier time.
 func (pl *places) noteSetBack() { *pl.hasSetBack = 1 }

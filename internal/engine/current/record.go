@@ -78,10 +78,12 @@ func (c *Record) Take(from int, r *input.Record, at int64) {
 }
 
 func (c *Record) set(from int, r *input.Record, at int64) {
-	c.rec = Rec{Time: at, NullKey: r.Key == nil, Headers: r.Headers, Input: from, Offset: r.Offset, RawKey: r.Key,
-		RawValue: r.Value}
+	rec := &c.rec
+	*rec = Rec{} // a literal with the fields would be built on the stack, and copied
+	rec.Time, rec.Input, rec.Offset, rec.NullKey = at, from, r.Offset, r.Key == nil
+	rec.Headers, rec.RawKey, rec.RawValue = r.Headers, r.Key, r.Value
 	if c.sorts(from) != nil {
-		c.rec.Origin = c.config.Origin(from)
+		rec.Origin = c.config.Origin(from)
 	}
 }
 

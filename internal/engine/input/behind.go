@@ -5,18 +5,22 @@ import "github.com/kolkstreams/kolk/internal/engine/order"
 // The turn of a few records depends on those behind them: see order.Lookahead. It must not depend
 // on where a fetch ends. So such a head waits for the fetch, and is decoded again after it.
 
-// LookAhead returns the lookahead for the record that is being decoded, and the records behind it.
-// Peek at these while it is open, and put the result into EventTime.Behind.
-func (qs *Queues) LookAhead(input int, t EventTime) (order.Lookahead, []Record) {
+// LookAhead returns what the records behind the one that is being decoded say about its turn, for
+// EventTime.Behind. peek returns the times of such a record, and is called only if they matter.
+func (qs *Queues) LookAhead(input int, t *EventTime, peek func(*Record) order.Times) order.Behind {
 	q := &qs.all[input]
 	recs := q.recs[q.head:]
-	return q.source.LookAhead(t.Of(&recs[0]), q.rules(t)), recs[1:]
+	look := q.source.LookAhead(t.Of(&recs[0]), q.rules(t.Wall))
+	for k := 1; look.IsOpen() && k < len(recs); k++ {
+		look.See(peek(&recs[k]))
+	}
+	return look.Behind
 }
 
 // Estimate is order.Source.Estimate for the record that is being decoded.
 func (qs *Queues) Estimate(input int, r *Record, behind order.Behind) int64 {
 	q := &qs.all[input]
-	return q.source.Estimate(EventTime{At: -1}.Of(r), behind, q.rules(EventTime{}))
+	return q.source.Estimate((&EventTime{At: -1}).Of(r), behind, q.rules(0))
 }
 
 // IsTurnOpen reports whether further records of an input may change the turn of its head. A driver

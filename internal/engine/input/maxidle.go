@@ -209,14 +209,15 @@ func (qs *Queues) IsPacedByMaxIdle(now int64) bool {
 	return w.Reason == MaxIdle || qs.LagsByMaxIdle(now)
 }
 
-// ChosenStamp returns the stamp that the results of the record from Choose inherit.
-func (qs *Queues) ChosenStamp(input int) order.Stamp {
-	s := *qs.all[input].headStamp()
-	s.Waited = int32(qs.waits.waited)
-	if qs.all[input].in.Disorder == 0 { // it is sorted now, so its results keep their order
-		s.Flags &^= order.Unsorted | order.OldRow
+// BeginResults makes the results of the record from Choose inherit its stamp.
+func (qs *Queues) BeginResults(input int, stamper *order.Stamper) {
+	q := &qs.all[input]
+	s := q.headStamp()
+	flags := s.Flags
+	if q.in.Disorder == 0 { // it is sorted now, so its results keep their order
+		flags &^= order.Unsorted | order.OldRow
 	}
-	return s
+	stamper.Begin(&s.Place, flags, int32(qs.waits.waited))
 }
 
 // MostLent returns the latest time that a source at its end may take from others, in a survey that

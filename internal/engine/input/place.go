@@ -21,7 +21,7 @@ type EventTime struct {
 }
 
 // Of returns the times of the record that has this event time.
-func (t EventTime) Of(r *Record) order.Times {
+func (t *EventTime) Of(r *Record) order.Times {
 	return order.Times{Offset: r.Offset, Timestamp: r.Time, At: t.At, HasOtherClock: t.HasOtherClock}
 }
 
@@ -88,11 +88,13 @@ func (qs *Queues) SetTime(input int, t EventTime) {
 
 func (q *queue) placeHead() {
 	r := &q.recs[q.head]
-	q.headTurn = q.turnOf(r, q.time)
-	q.stamp = order.Stamp{Flags: q.headTurn.Flags, Place: order.Place{Time: q.headTurn.Time, Source: q.rank,
-		Partition: q.partition.Partition, Offset: r.Offset}}
+	q.headTurn = q.turnOf(r, &q.time)
+	// The other fields stay zero. A literal would be built on the stack and copied, for each record.
+	s := &q.stamp
+	s.Time, s.Flags = q.headTurn.Time, q.headTurn.Flags
+	s.Source, s.Partition, s.Offset = q.rank, q.partition.Partition, r.Offset
 	if q.in.Disorder > 0 {
-		q.stamp.Time, q.stamp.Flags = q.source.Loosen(q.time.Of(r), q.headTurn, q.in.Disorder)
+		s.Time, s.Flags = q.source.Loosen(q.time.Of(r), q.headTurn, q.in.Disorder)
 	}
 	q.isInDoubt = q.headTurn.IsInDoubt()
 	if q.isInDoubt {
@@ -103,16 +105,17 @@ func (q *queue) placeHead() {
 // IsDecoded reports whether an input has a head with a time.
 func (qs *Queues) IsDecoded(input int) bool { return qs.all[input].known }
 
-// HeadTime returns the time of an input's decoded head.
-func (qs *Queues) HeadTime(input int) EventTime { return qs.all[input].time }
+// HeadTime returns the time of an input's decoded head. It is valid until the head changes. Do not
+// change it.
+func (qs *Queues) HeadTime(input int) *EventTime { return &qs.all[input].time }
 
 // turnOf returns the turn of the next record of a source.
-func (q *queue) turnOf(r *Record, t EventTime) order.Turn {
-	return q.source.Next(t.Of(r), t.Behind, q.rules(t))
+func (q *queue) turnOf(r *Record, t *EventTime) order.Turn {
+	return q.source.Next(t.Of(r), t.Behind, q.rules(t.Wall))
 }
 
-func (q *queue) rules(t EventTime) order.Rules {
-	return order.Rules{Wall: t.Wall, HasRows: q.in.HasRows, IsOrdered: q.isOrdered,
+func (q *queue) rules(wall int64) order.Rules {
+	return order.Rules{Wall: wall, HasRows: q.in.HasRows, IsOrdered: q.isOrdered,
 		DropsWrongDates: q.in.DropsWrongDates, MaxAhead: q.maxAhead, MaxDelay: q.in.MaxDelay}
 }
 

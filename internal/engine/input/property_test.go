@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine/input"
+	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/testing/tier"
 )
 
@@ -123,7 +124,9 @@ func (r *run) step() bool {
 	r.checkTurn(e)
 	if r.isLive && r.hasPlace(e) && e.place.Time >= 0 {
 		// Tasks downstream take this time off their own waits.
-		if waited := int64(r.ChosenStamp(i).Waited); waited > r.now-epoch-e.place.Time {
+		var stamper order.Stamper
+		r.BeginResults(i, &stamper)
+		if waited := int64(stamper.OfRecord().Waited); waited > r.now-epoch-e.place.Time {
 			r.fatalf("%v has waited %d ms at %d, which is longer than it exists", e, waited, r.now)
 		}
 	}

@@ -27,6 +27,14 @@ func (e *Entry) compare(other *Entry) int {
 	return cmp.Or(cmp.Compare(e.Writer, other.Writer), cmp.Compare(e.At, other.At))
 }
 
+// isBefore is compare for the hot paths. The times nearly always decide, which needs no call.
+func (e *Entry) isBefore(other *Entry) bool {
+	if e.Time != other.Time && e.section == other.section {
+		return e.Time < other.Time
+	}
+	return e.compare(other) < 0
+}
+
 // follow raises the place of e, if it would overtake an earlier record of its writer.
 func (e *Entry) follow(earlier *Entry) {
 	if e.section != earlier.section || e.Place.Compare(&earlier.Place) >= 0 {

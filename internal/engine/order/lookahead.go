@@ -51,21 +51,21 @@ type Behind struct {
 }
 
 // MayBeWrongInTurn reports whether IsWrongInTurn can be true. It needs no clock.
-func (b Behind) MayBeWrongInTurn() bool { return b.followsPlausible }
+func (b *Behind) MayBeWrongInTurn() bool { return b.followsPlausible }
 
 // IsWrongInTurn reports whether the date of a record that no later one has judged is wrong.
-func (b Behind) IsWrongInTurn(at, wall int64) bool {
+func (b *Behind) IsWrongInTurn(at, wall int64) bool {
 	return b.followsPlausible && wall > 0 && at > span.Add(wall, Tolerance)
 }
 
 // IsWrongDate reports whether a later record has shown that the date is wrong.
-func (b Behind) IsWrongDate() bool { return b.isWrong }
+func (b *Behind) IsWrongDate() bool { return b.isWrong }
 
 // IsOpen reports whether a further record of the partition may change the turn.
-func (b Behind) IsOpen() bool { return b.isOpen }
+func (b *Behind) IsOpen() bool { return b.isOpen }
 
 // HasSeenRecords reports whether Lookahead.See was called.
-func (b Behind) HasSeenRecords() bool { return b.seen > 0 }
+func (b *Behind) HasSeenRecords() bool { return b.seen > 0 }
 
 // Lookahead finds the Behind of a record. While it is open, call See for the records that follow.
 type Lookahead struct {

@@ -164,7 +164,7 @@ func TestWaitIsAFieldAtTheEndOfTheStamp(t *testing.T) {
 		t.Errorf("with a later field: got %+v, want %+v", got, s)
 	}
 	var stamper Stamper
-	stamper.Begin(s)
+	stamper.Begin(&s.Place, s.Flags, s.Waited)
 	if before, after := stamper.OfClock(1000, 5000), stamper.OfClock(1001, 5000); before.Waited != 2000 || after.Waited != 0 {
 		t.Errorf("results of a clock have waited %d ms up to the record, and %d after it", before.Waited, after.Waited)
 	}
@@ -221,7 +221,7 @@ func TestResultOfAClockHasItsOwnTime(t *testing.T) {
 		{10, 5, 10, 5}, {10, 50, 60, 50}, {10, 1000, 60, 60}, {Beginning, 50, 60, 50}, {Beginning + 9, 9, 9, Beginning + 9},
 	} {
 		var s Stamper
-		s.Begin(*stampAt(0, c.cause))
+		s.Begin(&Place{Time: c.cause}, 0, 0)
 		if got := s.OfClock(c.at, c.reached).Time; got != c.want {
 			t.Errorf("%+v: got %d", c, got)
 		}

@@ -1,7 +1,5 @@
 package order
 
-import "container/heap"
-
 // Peek returns the payload of about the n-th record after the head, so that a store can read rows
 // ahead. It does not look into files, and may miss records that were pushed since its last call.
 func (q *Queue) Peek(n int) (payload []byte, ok bool) {
@@ -30,10 +28,10 @@ func (q *Queue) peek(most int) {
 			r.reading, r.writing = r.writing, nil
 		}
 		if len(r.reading) == 0 {
-			heap.Pop(&heads)
+			heads.pop()
 			continue
 		}
 		r.decodeHead()
-		heap.Fix(&heads, 0)
+		heads.fixFirst()
 	}
 }

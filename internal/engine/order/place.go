@@ -163,7 +163,9 @@ type Stamper struct {
 }
 
 // Begin is called before the task takes a record, and before the steps that it makes due.
-func (s *Stamper) Begin(cause Stamp) { s.cause, s.results = cause, 0 }
+func (s *Stamper) Begin(cause *Place, f Flags, waited int32) {
+	s.cause.Place, s.cause.Flags, s.cause.Waited, s.results = *cause, f, waited, 0
+}
 
 // Time returns that of the place of that record.
 func (s *Stamper) Time() int64 { return s.cause.Time }

@@ -1,9 +1,6 @@
 package order
 
-import (
-	"container/heap"
-	"math"
-)
+import "math"
 
 // Queue sorts the fetched records of one partition of a repartition topic. The records of each
 // writer are in order already, or fall into a few runs that are, so it only merges runs. Beyond its
@@ -141,7 +138,7 @@ func (q *Queue) add(r *run, e *Entry, payload []byte) error {
 		return err
 	}
 	if r.count == 1 && r != &q.behind {
-		heap.Push(&q.heads, r)
+		q.heads.push(r)
 	}
 	if q.count == 0 || e.At < q.first {
 		q.first = e.At
@@ -195,9 +192,9 @@ func (q *Queue) Pop() error {
 	switch {
 	case r == &q.behind:
 	case r.count == 0:
-		heap.Pop(&q.heads)
+		q.heads.pop()
 	default:
-		heap.Fix(&q.heads, 0)
+		q.heads.fixFirst()
 	}
 	if q.count == 0 {
 		// The offset says it all now. An old cursor would keep an import of history from being sorted.
@@ -248,16 +245,3 @@ func (q *Queue) Truncate(from int64) error {
 	return nil
 }
 
-// byHead is a heap of runs.
-type byHead []*run
-
-func (h byHead) Len() int           { return len(h) }
-func (h byHead) Less(i, j int) bool { return h[i].head.compare(&h[j].head) < 0 }
-func (h byHead) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *byHead) Push(r any)        { *h = append(*h, r.(*run)) }
-
-func (h *byHead) Pop() any {
-	r := (*h)[len(*h)-1]
-	*h = (*h)[:len(*h)-1]
-	return r
-}

@@ -29,7 +29,7 @@ func (w *writer) runFor(e *Entry) *run {
 		clear(w.unsorted[most:])
 		w.unsorted = w.unsorted[:most]
 	}
-	i := sort.Search(w.used, func(i int) bool { return w.unsorted[i].last.compare(e) < 0 })
+	i := sort.Search(w.used, func(i int) bool { return w.unsorted[i].last.isBefore(e) })
 	if i == len(w.unsorted) {
 		w.unsorted = append(w.unsorted, new(run))
 	}

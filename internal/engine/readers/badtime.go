@@ -19,7 +19,7 @@ func (t *Set) withoutTime(i int, r *input.Record) (e input.EventTime, ok bool) {
 		e = t.estimate(i, r)
 	}
 	switch {
-	case !t.returnTo(i, r, e.Behind):
+	case !t.returnTo(i, r, &e.Behind):
 		return e, false
 	case t.exceedsMaxAhead(i, e.At):
 		return t.datedAhead(i, r)
@@ -29,7 +29,7 @@ func (t *Set) withoutTime(i int, r *input.Record) (e input.EventTime, ok bool) {
 		t.env.Drops.Of(in.Node, "no_time").Drop(t.env.Current.Rec())
 		return e, false
 	}
-	e.Wall = t.wallOfPlaces(e)
+	e.Wall = t.wallOfPlaces(&e)
 	return e, true
 }
 
@@ -37,7 +37,7 @@ func (t *Set) withoutTime(i int, r *input.Record) (e input.EventTime, ok bool) {
 func (t *Set) estimate(i int, r *input.Record) input.EventTime {
 	var behind order.Behind
 	if t.env.Queues.HasTurns(i) {
-		behind = t.lookAhead(i, input.EventTime{At: -1})
+		behind = t.lookAhead(i, &input.EventTime{At: -1})
 	}
 	return input.EventTime{At: t.env.Queues.Estimate(i, r, behind), Behind: behind, IsEstimated: true}
 }
@@ -58,8 +58,8 @@ func (t *Set) datedAhead(i int, r *input.Record) (e input.EventTime, ok bool) {
 func (t *Set) redated(i int, r *input.Record) (e input.EventTime, ok bool) {
 	estimate := t.estimate(i, r)
 	e = input.EventTime{At: order.AtMost(estimate.At, t.env.Wall()), Behind: estimate.Behind, IsRedated: true}
-	e.Wall = t.wallOfPlaces(e)
-	return e, t.returnTo(i, r, e.Behind)
+	e.Wall = t.wallOfPlaces(&e)
+	return e, t.returnTo(i, r, &e.Behind)
 }
 
 // JudgeInTurn is called with ordering before the head of an input is taken. If its date is wrong,
@@ -75,9 +75,9 @@ func (t *Set) JudgeInTurn(i int) bool {
 	}
 	r := t.env.Queues.Head(i)
 	t.beginDecoding(i, r)
-	e, ok := t.datedAhead(i, r)
+	redated, ok := t.datedAhead(i, r)
 	if ok {
-		t.env.Queues.SetTime(i, e)
+		t.env.Queues.SetTime(i, redated)
 	} else {
 		t.popHead(i)
 	}

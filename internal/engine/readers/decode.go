@@ -11,7 +11,8 @@ import (
 // DecodeHead decodes records until one is not dropped or the queue is empty.
 func (t *Set) DecodeHead(i int) {
 	for r := t.env.Queues.Undecoded(i); r != nil; r = t.env.Queues.Undecoded(i) {
-		e, ok := t.decodeWithTime(i, r)
+		var e input.EventTime
+		ok := t.decodeWithTime(i, r, &e)
 		if ok {
 			e.NotBefore = placeOfCopy(r)
 			t.env.Queues.SetTime(i, e)
@@ -24,28 +25,28 @@ func (t *Set) DecodeHead(i int) {
 	}
 }
 
-// decodeWithTime decodes the head of an input. ok is false if the record was dropped.
-func (t *Set) decodeWithTime(i int, r *input.Record) (e input.EventTime, ok bool) {
+// decodeWithTime decodes the head of an input, and sets e. ok is false if the record was dropped.
+func (t *Set) decodeWithTime(i int, r *input.Record, e *input.EventTime) (ok bool) {
 	at, ok := t.decode(i, r)
 	switch {
 	case !ok:
-		return e, false
 	case at < 0:
-		return t.withoutTime(i, r)
+		*e, ok = t.withoutTime(i, r)
 	case t.exceedsMaxAhead(i, at):
-		return t.datedAhead(i, r)
+		*e, ok = t.datedAhead(i, r)
+	default:
+		t.setTime(i, at, e)
+		ok = t.returnTo(i, r, &e.Behind)
+		if ok && e.Behind.IsWrongDate() {
+			*e, ok = t.datedAhead(i, r)
+		}
 	}
-	e = t.eventTime(i, at)
-	ok = t.returnTo(i, r, e.Behind)
-	if ok && e.Behind.IsWrongDate() {
-		return t.datedAhead(i, r)
-	}
-	return e, ok
+	return ok
 }
 
 // returnTo decodes a record again if a lookahead has given the reader another one. It returns
 // false if the record was dropped.
-func (t *Set) returnTo(i int, r *input.Record, behind order.Behind) bool {
+func (t *Set) returnTo(i int, r *input.Record, behind *order.Behind) bool {
 	if !behind.HasSeenRecords() {
 		return true
 	}
@@ -97,33 +98,30 @@ func (t *Set) beginDecoding(i int, r *input.Record) {
 	t.env.Current.SetNode(t.env.Sub.Inputs[i].Node)
 }
 
-// eventTime returns what the queues need to know of the time that a reader has just returned. It
-// may peek at the records behind.
-func (t *Set) eventTime(i int, at int64) input.EventTime {
-	e := input.EventTime{At: at, HasOtherClock: t.hasOtherClock}
+// setTime fills in what the queues need to know of the time that a reader has just returned. It may
+// peek at the records behind.
+func (t *Set) setTime(i int, at int64, e *input.EventTime) {
+	e.At, e.HasOtherClock = at, t.hasOtherClock
 	if t.env.Sub.Inputs[i].Sorts != nil {
 		e.HasOtherClock = t.env.Queues.HeadStamp(i).Flags&order.OtherClock != 0
 	}
-	if !t.env.Queues.HasTurns(i) {
-		return e
+	if t.env.Queues.HasTurns(i) {
+		e.Wall = t.wallOfPlaces(e)
+		e.Behind = t.lookAhead(i, e)
 	}
-	e.Wall = t.wallOfPlaces(e)
-	e.Behind = t.lookAhead(i, e)
-	return e
 }
 
 // lookAhead peeks at the records behind the one that is being decoded, as far as they matter.
-func (t *Set) lookAhead(i int, e input.EventTime) order.Behind {
-	look, behind := t.env.Queues.LookAhead(i, e)
-	for k := 0; look.IsOpen() && k < len(behind); k++ {
-		at := t.peekTime(i, &behind[k])
-		look.See(input.EventTime{At: at, HasOtherClock: t.hasOtherClock}.Of(&behind[k]))
-	}
-	return look.Behind
+func (t *Set) lookAhead(i int, e *input.EventTime) order.Behind {
+	return t.env.Queues.LookAhead(i, e, func(r *input.Record) order.Times {
+		peeked := input.EventTime{At: t.peekTime(i, r)}
+		peeked.HasOtherClock = t.hasOtherClock // only now is it that of r
+		return peeked.Of(r)
+	})
 }
 
 // wallOfPlaces returns order.Rules.Wall for a record.
-func (t *Set) wallOfPlaces(e input.EventTime) int64 {
+func (t *Set) wallOfPlaces(e *input.EventTime) int64 {
 	needed := span.Sub(e.At, t.env.Leeway+order.Tolerance)
 	if e.HasOtherClock { // its place may be later than its time
 		needed = clocks.Never
