@@ -254,10 +254,10 @@ func (in *Instance) shareMemory() {
 	env.Budget = state.NewBudget(env.Memory / 4)
 	env.Loads = worker.NewLoads(env.Memory / 4) // stores that are being filled have no rows in memory yet
 	env.Limits = worker.Limits{
-		Dirty:   max(1<<20, env.Memory/8/int64(in.cfg.Workers)),
+		Dirty:   max(1<<20, env.Memory/16/int64(in.cfg.Workers)),
 		Pending: max(1<<20, env.Memory/8/tasks),
 		Held:    env.Budget.Limit() / 4 / tasks,
-		Queued:  env.Memory / 8 / int64(in.cfg.Workers),
+		Queued:  env.Memory / 16 / int64(in.cfg.Workers),
 	}
 }
 

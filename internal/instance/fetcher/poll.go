@@ -102,7 +102,7 @@ func (f *Fetcher) HasRoom() bool {
 		}
 		ahead += q.bytes()
 	}
-	return ahead <= min(readAheadBytes, int(f.config.QueueMemory/4))
+	return ahead <= min(readAheadBytes, int(f.config.QueueMemory/2))
 }
 
 // scarcest returns the shortest queue among those with unfetched records. It returns nil if there

@@ -8,7 +8,7 @@ import (
 const (
 	// In a backlog, the sources of a worker share an allowance of records past their alignment
 	// limits: one for so many bytes of Limits.Dirty, up to mostAhead. Each may open a window.
-	bytesPerAhead = 64
+	bytesPerAhead = 32
 	mostAhead     = 800_000
 	// intervalsAhead is for how many intervals the allowance must last. A limit comes from the commits
 	// of the slowest source, so it is up to two intervals old. The rest is for fast tasks.
