@@ -281,9 +281,9 @@ bench:
 	@cd integration && go run ./cmd/bench $(if $(SCENARIO),-scenarios '$(SCENARIO)') $(if $(N),-records $(N)) $(if $(RUNS),-runs $(RUNS)) $(if $(BASE),-against '$(BASE)') $(ARGS)
 
 # kolk and Kafka Streams through a delaying proxy, 40 minutes for each link: LINKS=2+10 (ms of a round trip + of a
-# write; also 0,2,10,40,2+100) CASES=count,windows,call-0,call-3,live,hop,hop-ordered,hop-window,join,start-2,start-16
-# (count@40: at that link) PRODUCTS=kolk,kolk-strict,kolk-30ms,streams,streams-1s,streams-10ms RUNS=3 SECONDS=15 NODES=1
-# (BASE=commit: also kolk at that commit, or BASE=/path of make contender; PROFILES=dir).
+# write; also 0,2,10,40,2+100) CASES=count,windows,call-0,call-3,live,hop,hop-window,join,timed-join,start-2,start-16
+# (count@40: at that link) PRODUCTS=kolk,kolk-unordered,kolk-30ms,streams,streams-1s,streams-10ms,streams-versioned RUNS=3
+# SECONDS=15 NODES=1 (BASE=commit: also kolk at that commit, or BASE=/path of make contender; PROFILES=dir).
 network:
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/network -nodes $(NODES) $(if $(LINKS),-links '$(LINKS)') $(if $(CASES),-cases '$(CASES)') $(if $(PRODUCTS),-products '$(PRODUCTS)') $(if $(RUNS),-runs $(RUNS)) $(if $(SECONDS),-seconds $(SECONDS)) $(if $(BASE),-against '$(BASE)') $(if $(PROFILES),-profiles '$(abspath $(PROFILES))') $(ARGS)
@@ -338,7 +338,7 @@ calls:
 	@cd integration && go test -vet=off -timeout 1h -run '^$$' -benchtime 1x -bench Calls ./requests $(ARGS)
 
 # Final results of two hours of orders, and their join with changing prices, by kolk and Kafka Streams, compared with a
-# batch: MODE=cases checks more; MODE=cost or cost-live: what NewStrict costs (ARGS=-h: more).
+# batch: MODE=cases checks more; MODE=cost or cost-live: what event-time order costs (ARGS=-h: more).
 history:
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/history $(if $(MODE),-mode $(MODE)) $(ARGS)

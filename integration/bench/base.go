@@ -13,9 +13,8 @@ import (
 const Base = "base"
 
 // BuildBase compiles kolk's contender as it is at a commit of the clone around the folder from. The
-// files of the commit and the program are written to dir. The files in newer, by their paths in
-// this module, are taken from the clone as it is now.
-func BuildBase(ctx context.Context, from, commit, dir string, newer ...string) (c Contender, err error) {
+// files of the commit and the program are written to dir.
+func BuildBase(ctx context.Context, from, commit, dir string) (c Contender, err error) {
 	run := func(in string, command ...string) string {
 		if err != nil {
 			return ""
@@ -34,9 +33,6 @@ func BuildBase(ctx context.Context, from, commit, dir string, newer ...string) (
 	root := run(from, "git", "rev-parse", "--show-toplevel")
 	run(root, "git", "archive", "-o", filepath.Join(files, "all.tar"), "--end-of-options", commit)
 	run(files, "tar", "-xf", "all.tar")
-	for _, name := range newer {
-		run(filepath.Join(root, "integration"), "cp", name, filepath.Join(files, "integration", name))
-	}
 	run(filepath.Join(files, "integration"), "go", "build", "-buildvcs=false", "-o", program, "./cmd/contender")
 	return Contender{Name: Base, command: []string{program}}, err
 }

@@ -148,11 +148,10 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 		return nil, err
 	}
 	if o.Base != "" {
-		base, err := BuildBase(ctx, ".", o.Base, programs, "contract/contract.go", "cmd/contender/scenario.go")
+		base, err := BuildBase(ctx, ".", o.Base, programs)
 		if err != nil {
 			return nil, err
 		}
-		base.suffix = contract.Defaults
 		base.scenarios = slices.DeleteFunc(slices.Clone(scenarios), isTimed) // releases up to 0.7.0 cannot build them
 		contenders = append(contenders, base)
 	}
@@ -262,7 +261,7 @@ func (s *session) scenario(ctx context.Context, name string, contenders []Conten
 
 // single runs a contender once, with topics and state of its own.
 func (s *session) single(ctx context.Context, c Contender, topology string, d *dataset, r *Result) error {
-	j, err := s.newJob(ctx, c, topology+c.suffix, r.Guarantee, d)
+	j, err := s.newJob(ctx, c, topology, r.Guarantee, d)
 	if err != nil {
 		return err
 	}
@@ -291,7 +290,7 @@ func (s *session) restores(ctx context.Context, d *dataset, contenders []Contend
 }
 
 func (s *session) restore(ctx context.Context, c Contender, guarantee string, d *dataset) (err error) {
-	j, err := s.newJob(ctx, c, Count+c.suffix, guarantee, d)
+	j, err := s.newJob(ctx, c, Count, guarantee, d)
 	if err != nil {
 		return err
 	}

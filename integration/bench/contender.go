@@ -23,7 +23,7 @@ import (
 
 // Contenders that the driver can build.
 const (
-	Kolk             = "kolk"              // in a session of Run, with its defaults
+	Kolk             = "kolk"              // with its defaults
 	KolkUnordered    = "kolk-unordered"    // with NewUnordered
 	KolkInLogOrder   = "kolk-in-log-order" // with InLogOrder for each timed input
 	Streams          = "streams"           // Kafka Streams
@@ -38,7 +38,7 @@ type Contender struct {
 	command   []string
 	scenarios []string // nil: all
 	env       []string
-	suffix    string // of the scenarios of Run
+	suffix    string // of each scenario
 	// joinsInLogOrder is set if wrong rows in TimedJoin are counted, and fail no run.
 	joinsInLogOrder bool
 }
@@ -73,10 +73,10 @@ func Build(ctx context.Context, dir string, names, extra []string) (all []Conten
 		switch name {
 		case Kolk:
 			c.command, err = goBuild(ctx, dir, "cmd/contender")
-			c.suffix = contract.Defaults
 		case KolkUnordered:
 			c.command, err = goBuild(ctx, dir, "cmd/contender")
 			c.scenarios = slices.DeleteFunc(slices.Clone(scenarios), isTimed)
+			c.suffix = contract.Unordered
 		case KolkInLogOrder:
 			c.command, err = goBuild(ctx, dir, "cmd/contender")
 			c.scenarios = []string{TimedSum, TimedJoin, TimedProcess}
@@ -87,7 +87,7 @@ func Build(ctx context.Context, dir string, names, extra []string) (all []Conten
 			c.joinsInLogOrder = true
 		case StreamsVersioned:
 			c.command, err = javaBuild(ctx)
-			c.scenarios, c.suffix = []string{TimedJoin}, "-versioned"
+			c.scenarios, c.suffix = []string{TimedJoin}, contract.Versioned
 		case Raw:
 			c.command, err = goBuild(ctx, dir, "raw")
 			c.scenarios = []string{Count, Steady, Start}
@@ -166,6 +166,7 @@ func (t *tail) String() string {
 
 // Start starts the program with these flags.
 func (c Contender) Start(f contract.Flags) (*Process, error) {
+	f.Scenario += c.suffix
 	r := &Process{events: make(chan contract.Event, 16), stderr: &tail{}}
 	cmd := exec.Command(c.command[0], append(slices.Clone(c.command[1:]), f.Args()...)...)
 	cmd.Env = append(cmd.Environ(), c.env...)

@@ -51,11 +51,11 @@
 // In the following scenarios, records are out of order by up to 1 s, and have their event time in the
 // second 8 bytes of the value too.
 //
-//	timed-sum      sum of the numbers per key, in windows     as window
-//	timed-process  count in a processor; kolk only            as count
-//	timed-join     join, with a table that changes; with the  as join
-//	               suffix -versioned, Kafka Streams has a
-//	               versioned table and a grace period of 2 s
+//	timed-sum      sum of the numbers per key, in windows  as window
+//	timed-process  count in a processor; kolk only         as count
+//	timed-join     join, with a table that changes         as join
+//
+// The scenario timed-left-join is left-join with the Kafka timestamp as a declared event time.
 //
 // Package history has other orders. The key is a customer. The value has the amount (8 bytes, big
 // endian) and the region (text). The contender sends the number of orders and their sum for each
@@ -65,8 +65,7 @@
 //	revenue-live  windows of 1 second, no grace              the same
 //
 // Its orders of articles have 100 bytes, which begin with their number (8) and the article (12).
-// They pass the repartition topic "by-article". With the suffix -ordered, kolk runs any scenario
-// with ordering, and with the suffix -strict with NewStrict(2 * time.Second).
+// They pass the repartition topic "by-article".
 //
 //	article-price  inner join with a table, the second topic  article -> number, price (8 bytes)
 //	article-count  count with a TTL of an hour; kolk only     article -> count, every update
@@ -114,10 +113,11 @@ const (
 	ExactlyOnce = "exactly_once"
 )
 
-// Suffixes of kolk's scenarios. Without one, kolk is built with NewUnordered.
+// Suffixes of scenarios. Without one, a contender has its defaults.
 const (
-	Defaults   = "-defaults"
-	InLogOrder = "-in-log-order" // the defaults, but no input is sorted; only for the timed scenarios
+	Unordered  = "-unordered"    // kolk is built with NewUnordered; not for the timed scenarios
+	InLogOrder = "-in-log-order" // kolk sorts no input; only for the timed scenarios
+	Versioned  = "-versioned"    // Kafka Streams joins with a versioned table, and a grace period of 2 s
 )
 
 // PeerVariable is the environment variable that lets kolk copy stores, as Sender or Receiver. The

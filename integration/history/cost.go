@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/kolkstreams/kolk/integration/bench"
+	"github.com/kolkstreams/kolk/integration/contract"
 	"github.com/kolkstreams/kolk/integration/kafka"
 )
 
@@ -21,34 +22,30 @@ const (
 	priceJoin    = "article-price"
 )
 
-// scenarioOf returns the name of a scenario that is built with NewStrict, or else with New.
-func scenarioOf(name string, isStrict bool) string {
-	if isStrict {
-		return name + "-strict"
-	}
-	return name
-}
-
-// Cost has a figure of a scenario with New and with NewStrict, for each run.
+// Cost has a figure of a scenario with the defaults and with NewUnordered, for each run.
 type Cost struct {
-	Scenario, Figure string
-	New, Strict      []float64
+	Scenario, Figure   string
+	Default, Unordered []float64
 }
 
-func (c *Cost) add(isStrict bool, value float64) {
-	if isStrict {
-		c.Strict = append(c.Strict, value)
+func (c *Cost) add(isUnordered bool, value float64) {
+	if isUnordered {
+		c.Unordered = append(c.Unordered, value)
 	} else {
-		c.New = append(c.New, value)
+		c.Default = append(c.Default, value)
 	}
 }
 
-// inTurns measures with New and with NewStrict in each run. Which comes first changes, since the
+// inTurns measures both variants of a scenario in each run. Which comes first changes, since the
 // broker becomes faster over time.
-func inTurns(runs int, measure func(isStrict bool) error) error {
+func inTurns(runs int, name string, measure func(scenario string, isUnordered bool) error) error {
 	for run := range runs {
-		for _, isStrict := range []bool{run%2 == 0, run%2 != 0} {
-			if err := measure(isStrict); err != nil {
+		for _, isUnordered := range []bool{run%2 != 0, run%2 == 0} {
+			scenario := name
+			if isUnordered {
+				scenario += contract.Unordered
+			}
+			if err := measure(scenario, isUnordered); err != nil {
 				return err
 			}
 		}
@@ -71,13 +68,12 @@ func (b *Bed) BacklogCosts(ctx context.Context, orders, runs int) (all []Cost, e
 	for _, name := range []string{articleCount, priceJoin} {
 		cpu := Cost{Scenario: name, Figure: "CPU µs for an order"}
 		peak := Cost{Scenario: name, Figure: "peak MiB"}
-		err := inTurns(runs, func(isStrict bool) error {
-			scenario := scenarioOf(name, isStrict)
+		err := inTurns(runs, name, func(scenario string, isUnordered bool) error {
 			b.Progress("%s", scenario)
 			return b.alone(ctx, client, b.Contenders[0], scenario, s.topic, shopPartitions, func(a *app) error {
 				err := a.drained(ctx)
-				cpu.add(isStrict, 1e6*bench.CPUSeconds(a.instances[0].Pid())/float64(orders))
-				peak.add(isStrict, bench.PeakMB(a.instances[0].Pid()))
+				cpu.add(isUnordered, 1e6*bench.CPUSeconds(a.instances[0].Pid())/float64(orders))
+				peak.add(isUnordered, bench.PeakMB(a.instances[0].Pid()))
 				return err
 			})
 		})
@@ -101,19 +97,18 @@ func (b *Bed) LiveCosts(ctx context.Context, perSecond int, d time.Duration, run
 		cpu := Cost{Scenario: name, Figure: "CPU ms a second"}
 		median := Cost{Scenario: name, Figure: "median delay, ms"}
 		p99 := Cost{Scenario: name, Figure: "99th percentile, ms"}
-		err := inTurns(runs, func(isStrict bool) error {
+		err := inTurns(runs, name, func(scenario string, isUnordered bool) error {
 			s, err := b.newShop(ctx, client, 0)
 			if err != nil {
 				return err
 			}
-			scenario := scenarioOf(name, isStrict)
 			b.Progress("%s", scenario)
 			return b.alone(ctx, client, b.Contenders[0], scenario, s.topic, shopPartitions, func(a *app) error {
 				load, delays, err := s.live(ctx, client, a, perSecond, d)
 				if err == nil {
-					cpu.add(isStrict, 1000*load)
-					median.add(isStrict, quantile(delays, 0.5))
-					p99.add(isStrict, quantile(delays, 0.99))
+					cpu.add(isUnordered, 1000*load)
+					median.add(isUnordered, quantile(delays, 0.5))
+					p99.add(isUnordered, quantile(delays, 0.99))
 				}
 				return err
 			})
@@ -174,14 +169,14 @@ func quantile(values []float64, q float64) float64 {
 // PrintCosts writes a table of medians. Ratios and differences are taken within each run.
 func PrintCosts(w io.Writer, costs []Cost) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "scenario\tfigure\tNew\tNewStrict\tdifference\tratio\tratios of the runs\t")
+	fmt.Fprintln(t, "scenario\tfigure\tNewUnordered\tdefault\tdifference\tratio\tratios of the runs\t")
 	for _, c := range costs {
 		var differences, ratios []float64
-		for run, with := range c.Strict {
-			differences, ratios = append(differences, with-c.New[run]), append(ratios, with/c.New[run])
+		for run, with := range c.Default {
+			differences, ratios = append(differences, with-c.Unordered[run]), append(ratios, with/c.Unordered[run])
 		}
-		fmt.Fprintf(t, "%s\t%s\t%.1f\t%.1f\t%.1f\t%.2f\t%.2f\t\n", c.Scenario, c.Figure, quantile(c.New, 0.5),
-			quantile(c.Strict, 0.5), quantile(differences, 0.5), quantile(ratios, 0.5), ratios)
+		fmt.Fprintf(t, "%s\t%s\t%.1f\t%.1f\t%.1f\t%.2f\t%.2f\t\n", c.Scenario, c.Figure, quantile(c.Unordered, 0.5),
+			quantile(c.Default, 0.5), quantile(differences, 0.5), quantile(ratios, 0.5), ratios)
 	}
 	return t.Flush()
 }

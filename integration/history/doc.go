@@ -5,12 +5,12 @@
 // instance is killed and started again.
 //
 // A second application joins orders with changing prices behind a repartition topic, in one
-// instance. With NewStrict, each order must get the price of its time.
+// instance. With kolk, each order must get the price of its time.
 //
 //	make history                  # kolk and Kafka Streams side by side on one topic
 //	make history MODE=cases       # partitions that are empty, end early, begin late, or are written late
 //	make history MODE=prices      # only the join
-//	make history MODE=cost        # CPU time for a backlog, with NewStrict and with New
+//	make history MODE=cost        # CPU time for a backlog, with the defaults and with NewUnordered
 //	make history MODE=cost-live   # the same in steady traffic, and the delay of a result
 //
 // To compare two builds of kolk, make a contender of the old build first:

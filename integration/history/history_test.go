@@ -34,7 +34,7 @@ func TestFinalResultsOfHistoryEqualABatch(t *testing.T) {
 		b.Name, b.Progress = b.Cluster.Name(t), t.Logf
 		results, err := b.Prices(t.Context(), 40_000)
 		if err != nil || !results[0].Exact() {
-			t.Errorf("results %+v, %v; want the price of its time for each order with NewStrict", results, err)
+			t.Errorf("results %+v, %v; want the price of its time for each order", results, err)
 		}
 	})
 	for _, c := range append([]history.Case{history.TwoHours}, history.Cases...) {

@@ -18,8 +18,8 @@ func TestMeasurements(t *testing.T) {
 		t.Fatal(backlogErr, liveErr)
 	}
 	for _, c := range append(backlog, live...) {
-		if c.Strict[0] <= 0 || c.New[0] <= 0 {
-			t.Errorf("the cost of NewStrict: %+v", c)
+		if c.Default[0] <= 0 || c.Unordered[0] <= 0 {
+			t.Errorf("the cost of event-time order: %+v", c)
 		}
 	}
 }

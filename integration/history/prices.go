@@ -13,7 +13,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kolkstreams/kolk/integration/bench"
 	"github.com/kolkstreams/kolk/integration/kafka"
 )
 
@@ -92,7 +91,6 @@ func (s *shop) record(topic string, key, value []byte, at time.Time) *kgo.Record
 // Priced compares the results of a join with the prices at the times of the orders.
 type Priced struct {
 	Contender string
-	IsStrict  bool
 	Orders    int
 	Right     int
 	Wrong     int // results with another price, and second results of an order
@@ -102,8 +100,7 @@ type Priced struct {
 // Exact reports whether each order has one result, with the price of its time.
 func (p Priced) Exact() bool { return p.Right == p.Orders && p.Wrong == 0 }
 
-// Prices lets one instance of each contender join a history of orders with changing prices. kolk
-// runs with NewStrict and with New.
+// Prices lets one instance of each contender join a history of orders with changing prices.
 func (b *Bed) Prices(ctx context.Context, orders int) (all []Priced, err error) {
 	client, err := b.client()
 	if err != nil {
@@ -115,20 +112,15 @@ func (b *Bed) Prices(ctx context.Context, orders int) (all []Priced, err error) 
 		return nil, err
 	}
 	for _, c := range b.Contenders {
-		for _, isStrict := range []bool{true, false} {
-			if isStrict && c.Name != bench.Kolk {
-				continue
-			}
-			p := Priced{Contender: c.Name, IsStrict: isStrict}
-			err := b.alone(ctx, client, c, scenarioOf(priceJoin, isStrict), s.topic, shopPartitions, func(a *app) error {
-				return s.compare(ctx, a, &p)
-			})
-			if err != nil {
-				return nil, err
-			}
-			b.Progress("%s has joined the orders with prices", c.Name)
-			all = append(all, p)
+		p := Priced{Contender: c.Name}
+		err := b.alone(ctx, client, c, priceJoin, s.topic, shopPartitions, func(a *app) error {
+			return s.compare(ctx, a, &p)
+		})
+		if err != nil {
+			return nil, err
 		}
+		b.Progress("%s has joined the orders with prices", c.Name)
+		all = append(all, p)
 	}
 	return all, nil
 }
@@ -163,9 +155,6 @@ func PrintPrices(w io.Writer, results []Priced) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "join with changing prices\torders\tright\twrong\tmissing\t")
 	for _, p := range results {
-		if p.IsStrict {
-			p.Contender += " with NewStrict"
-		}
 		fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\t\n", p.Contender, p.Orders, p.Right, p.Wrong, p.Missing)
 	}
 	return t.Flush()

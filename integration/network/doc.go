@@ -33,15 +33,17 @@
 // # Light traffic
 //
 // In the case live, the products count 1,000 new keys a second. In the case hop, they count 100 a
-// second behind a repartition topic. Only kolk runs hop-ordered, which is hop with ordering. The
-// delay of a record lasts until its count is committed in the output topic, and each count is
-// checked. The case hop-window is hop in windows of a minute, with 10 s of grace for all products.
-// In the case join, 1,000 records a second pass a left join with a table that is empty and stays
-// quiet.
+// second behind a repartition topic. The delay of a record lasts until its count is committed in
+// the output topic, and each count is checked. The case hop-window is hop in windows of a minute,
+// with 10 s of grace for all products.
 //
-// The product kolk-strict is built with NewStrict(2 * time.Second), so each record of that join
-// waits for 2 s. The product kolk-30ms has the settings for low latency: one worker, which commits
-// every 30 ms. Kafka Streams also runs with a commit every 10 ms here.
+// In the case join, 1,000 records a second pass a left join with a table that is empty and stays
+// quiet. kolk waits for rows for its default delay of 2 s. In timed-join, both topics declare an
+// event time, so kolk also sorts them. The product streams-versioned waits as long there, with a
+// versioned table and a grace period.
+//
+// The product kolk-30ms has the settings for low latency: one worker, which commits every 30 ms.
+// Kafka Streams also runs with a commit every 10 ms here.
 //
 // The driver connects directly, so all delayed and counted requests are the product's. Its producer
 // lingers for 5 ms, so in the case live several records share a request.

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -78,15 +79,34 @@ func (r *run) callThroughTopics(ctx context.Context, seeds []string, linger time
 	defer client.Close()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	if r.scenario == timedLeftJoin {
+		go sendFillers(ctx, client, r.job.In[0])
+	}
 	calls, err := use(requests.ThroughTopics(ctx, client, r.job.In[0], r.hops))
 	err = errors.Join(err, r.writeProfiles(ctx), r.stop())
 	if err != nil {
 		return err
 	}
 	answers := 0
-	err = r.job.ReadOutput(ctx, func(*kgo.Record) { answers++ })
+	err = r.job.ReadOutput(ctx, func(answer *kgo.Record) {
+		if !bytes.HasPrefix(answer.Key, []byte(fillerPrefix)) {
+			answers++
+		}
+	})
 	if err == nil && answers != calls {
 		return fmt.Errorf("%d output records for %d input records", answers, calls)
 	}
 	return err
+}
+
+const fillerPrefix = "filler-"
+
+// sendFillers sends 20 further records a second until ctx ends. A join of Kafka Streams with a grace
+// period holds a record until a later one comes, so the first and last calls would get no answer.
+func sendFillers(ctx context.Context, client *kgo.Client, topic string) {
+	tick := time.Tick(50 * time.Millisecond)
+	for n := 0; ctx.Err() == nil; n++ {
+		client.Produce(ctx, &kgo.Record{Topic: topic, Key: fmt.Append(nil, fillerPrefix, n), Value: make([]byte, 8)}, nil)
+		<-tick
+	}
 }

@@ -19,26 +19,26 @@ import (
 
 // The cases.
 const (
-	Count      = "count"
-	Windows    = "windows"
-	Call0      = "call-0"
-	Call3      = "call-3"
-	Live       = "live"
-	Hop        = "hop"
-	HopOrdered = "hop-ordered"
-	HopWindow  = "hop-window"
-	Join       = "join"
-	Start2     = "start-2"
-	Start16    = "start-16"
+	Count     = "count"
+	Windows   = "windows"
+	Call0     = "call-0"
+	Call3     = "call-3"
+	Live      = "live"
+	Hop       = "hop"
+	HopWindow = "hop-window"
+	Join      = "join"
+	TimedJoin = "timed-join"
+	Start2    = "start-2"
+	Start16   = "start-16"
 )
 
 // Cases lists all cases.
-var Cases = []string{Count, Windows, Call0, Call3, Live, Hop, HopOrdered, HopWindow, Join, Start2, Start16}
+var Cases = []string{Count, Windows, Call0, Call3, Live, Hop, HopWindow, Join, TimedJoin, Start2, Start16}
 
 const partitions, workers = 4, 2
 
-// leftJoin is the only scenario here that has a second input.
-const leftJoin = "left-join"
+// These are the scenarios that have a second input.
+const leftJoin, timedLeftJoin = "left-join", "timed-left-join"
 
 // workload is what a case runs.
 type workload struct {
@@ -49,17 +49,17 @@ type workload struct {
 }
 
 var workloads = map[string]workload{
-	Count:      {"count", partitions, workers, 0, 0, (*run).count},
-	Windows:    {"revenue-live", partitions, workers, 1, 0, (*run).windows},
-	Call0:      {"count", partitions, workers, 0, 0, (*run).calls},
-	Call3:      {"hops", partitions, workers, 3, 0, (*run).calls},
-	Live:       {"count", partitions, workers, 0, 1000, (*run).light},
-	Hop:        {"hop", partitions, workers, 1, 100, (*run).light},
-	HopOrdered: {"hop-ordered", partitions, workers, 1, 100, (*run).light},
-	HopWindow:  {"hop-window", partitions, workers, 1, 100, (*run).light},
-	Join:       {leftJoin, partitions, workers, 0, 1000, (*run).light},
-	Start2:     {"count", 16, 2, 0, 0, (*run).startUp},
-	Start16:    {"count", 16, 16, 0, 0, (*run).startUp},
+	Count:     {"count", partitions, workers, 0, 0, (*run).count},
+	Windows:   {"revenue-live", partitions, workers, 1, 0, (*run).windows},
+	Call0:     {"count", partitions, workers, 0, 0, (*run).calls},
+	Call3:     {"hops", partitions, workers, 3, 0, (*run).calls},
+	Live:      {"count", partitions, workers, 0, 1000, (*run).light},
+	Hop:       {"hop", partitions, workers, 1, 100, (*run).light},
+	HopWindow: {"hop-window", partitions, workers, 1, 100, (*run).light},
+	Join:      {leftJoin, partitions, workers, 0, 1000, (*run).light},
+	TimedJoin: {timedLeftJoin, partitions, workers, 0, 1000, (*run).light},
+	Start2:    {"count", 16, 2, 0, 0, (*run).startUp},
+	Start16:   {"count", 16, 16, 0, 0, (*run).startUp},
 }
 
 // Options say what to measure.

@@ -129,13 +129,14 @@ func TestOptions(t *testing.T) {
 
 func TestProductsRunOnlyTheirCases(t *testing.T) {
 	for product, want := range map[string][]string{
-		bench.Kolk:    Cases,
-		bench.Base:    Cases,
-		bench.Streams: {Count, Windows, Call0, Call3, Live, Hop, HopWindow, Join, Start2, Start16},
-		KolkStrict:    {Count, Live, HopWindow, Join},
-		Kolk30ms:      {Live, Hop},
-		Streams1s:     {Count, Windows, Live},
-		Streams10ms:   {Call0, Call3, Live, Hop, HopWindow, Join},
+		bench.Kolk:             Cases,
+		bench.Base:             Cases,
+		bench.Streams:          Cases,
+		bench.KolkUnordered:    {Count, Windows, Live, Hop, HopWindow, Join},
+		Kolk30ms:               {Live, HopWindow},
+		Streams1s:              {Count, Windows},
+		Streams10ms:            {Call0, Call3, Live, Hop, HopWindow, Join},
+		bench.StreamsVersioned: {TimedJoin},
 	} {
 		got := slices.DeleteFunc(slices.Clone(Cases), func(name string) bool { return !takesPart(product, name) })
 		if !slices.Equal(got, want) {

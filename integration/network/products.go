@@ -18,32 +18,32 @@ const (
 	Streams10ms = "streams-10ms" // commits every 10 ms
 )
 
-// kolk with other settings.
-const (
-	KolkStrict = "kolk-strict" // is built with NewStrict
-	Kolk30ms   = "kolk-30ms"   // has one worker, which commits every 30 ms
-)
+// Kolk30ms is kolk with one worker, which commits every 30 ms.
+const Kolk30ms = "kolk-30ms"
 
 // Products lists the products that Options can name.
-var Products = []string{bench.Kolk, KolkStrict, Kolk30ms, bench.Streams, Streams1s, Streams10ms}
+var Products = []string{bench.Kolk, bench.KolkUnordered, Kolk30ms, bench.Streams, Streams1s, Streams10ms,
+	bench.StreamsVersioned}
 
 func isKolk(product string) bool {
-	return slices.Contains([]string{bench.Kolk, bench.Base, KolkStrict, Kolk30ms}, product)
+	return slices.Contains([]string{bench.Kolk, bench.Base, bench.KolkUnordered, Kolk30ms}, product)
 }
 
 // takesPart reports whether a product runs a case.
 func takesPart(product, name string) bool {
 	switch product {
 	case Streams1s:
-		return name == Count || name == Windows || name == Live
+		return name == Count || name == Windows
 	case Streams10ms:
 		return slices.Contains([]string{Call0, Call3, Live, Hop, HopWindow, Join}, name)
-	case KolkStrict:
-		return name == Count || name == Live || name == HopWindow || name == Join
+	case bench.StreamsVersioned:
+		return name == TimedJoin
+	case bench.KolkUnordered:
+		return slices.Contains([]string{Count, Windows, Live, Hop, HopWindow, Join}, name)
 	case Kolk30ms:
-		return name == Live || name == Hop
+		return name == Live || name == HopWindow
 	}
-	return isKolk(product) || name != HopOrdered
+	return true
 }
 
 // build compiles the products into dir.
@@ -57,7 +57,7 @@ func (o Options) build(ctx context.Context, dir string) (all []bench.Contender, 
 			program, args = bench.Streams, []string{"--commit-ms", "1000", "--batch-bytes", "262144"}
 		case Streams10ms:
 			program, args = bench.Streams, []string{"--commit-ms", "10"}
-		case KolkStrict, Kolk30ms: // their settings come with each run
+		case Kolk30ms: // its settings come with each run
 			program = bench.Kolk
 		}
 		built, err := bench.Build(ctx, dir, []string{program}, nil)
@@ -79,7 +79,7 @@ func (o Options) build(ctx context.Context, dir string) (all []bench.Contender, 
 	return append(all, base), err
 }
 
-// buildBase compiles today's contender with kolk at a commit. It always uses the same directory,
+// buildBase compiles the contender of a commit. It always uses the same directory,
 // because Go's build cache misses for any other. So only one session at a time can have a base.
 func buildBase(ctx context.Context, commit string) (bench.Contender, error) {
 	cache, err := maven.CacheDir()
@@ -91,6 +91,5 @@ func buildBase(ctx context.Context, commit string) (bench.Contender, error) {
 	if err != nil {
 		return bench.Contender{}, err
 	}
-	return bench.BuildBase(ctx, ".", commit, dir, "contract/contract.go", "contract/network.go", "requests/calls.go",
-		"cmd/contender/main.go", "cmd/contender/network.go", "cmd/contender/profile.go", "cmd/contender/scenario.go")
+	return bench.BuildBase(ctx, ".", commit, dir)
 }

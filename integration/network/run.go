@@ -47,7 +47,7 @@ func (r *run) execute(ctx context.Context) (err error) {
 	limited, cancel := context.WithTimeout(ctx, 3*time.Minute+4*r.Length)
 	defer cancel()
 	inputs := []string{"in"}
-	if r.scenario == leftJoin {
+	if r.scenario == leftJoin || r.scenario == timedLeftJoin {
 		inputs = append(inputs, "table")
 	}
 	r.job, err = bench.NewJob(limited, r.cluster, r.product, r.scenario, r.partitions, inputs...)
@@ -86,10 +86,7 @@ func (r *run) launch(topic string, settings contract.Network) error {
 	flags, product := r.job.Flags, r.product
 	flags.Brokers, flags.Threads = r.cluster.ProxiedSeeds(), r.workers
 	flags.In = append([]string{topic}, flags.In[1:]...)
-	switch product.Name {
-	case KolkStrict:
-		flags.Scenario += "-strict"
-	case Kolk30ms:
+	if product.Name == Kolk30ms {
 		flags.Threads, settings.CommitEvery = 1, 30*time.Millisecond
 	}
 	if r.keepsProfiles() {

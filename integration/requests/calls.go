@@ -24,11 +24,11 @@ type Call func(ctx context.Context, key string) error
 // Counts builds a topology that counts each key, and again behind each of hops repartition topics.
 // The function returns the Call of an application that runs it.
 func Counts(topic string, hops int) (*topology.Topology, func(*kolk.App) Call, error) {
-	t, many := topology.NewUnordered(), store.FiniteKeys(1e6)
+	t, many := topology.New(), store.FiniteKeys(1e6)
 	in := topology.NewTopic(topic, serde.String(), serde.Int64())
 	counts := t.Stream(in).GroupByKey().Count("counts", many)
 	for i := range hops {
-		counts = counts.Stream().GroupBy(func(k string, _ int64) string { return k + "+" }).
+		counts = EachCount(counts).GroupBy(func(k string, _ int64) string { return k + "+" }).
 			Count(fmt.Sprint("hop", i), many)
 	}
 	handle := counts.Store()
@@ -47,6 +47,11 @@ func Counts(topic string, hops int) (*topology.Topology, func(*kolk.App) Call, e
 			return err
 		}
 	}, err
+}
+
+// EachCount returns the updates of a count as events, which a further aggregate may take.
+func EachCount(counts topology.Table[string, int64]) topology.Stream[string, int64] {
+	return counts.Changes(func(_ string, c topology.Change[int64]) int64 { return *c.New }).WithValue(serde.Int64())
 }
 
 // ThroughTopics returns the Call of an application that answers in an output topic. The client must

@@ -107,8 +107,7 @@ func (s *session) takeTurns(ctx context.Context, report *Report) (err error) {
 		return err
 	}
 	if s.Base != "" {
-		base, err := bench.BuildBase(ctx, ".", s.Base, s.dir, "contract/contract.go", "cmd/contender/main.go",
-			"cmd/contender/profile.go", "cmd/contender/scenario.go")
+		base, err := bench.BuildBase(ctx, ".", s.Base, s.dir)
 		if err != nil {
 			return err
 		}

@@ -15,13 +15,10 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/integration/contract"
+	"github.com/kolkstreams/kolk/internal/instance/container"
 )
 
-// fitContainer does to Go's memory limit what cli.Main does. It is a variable because package scale
-// also builds this file with commits of kolk that know no containers.
-var fitContainer = func() {}
-
-// These are variables for the same reason: see peer.go and network.go.
+// peer.go and network.go replace these.
 var (
 	buildTopology = scenario
 	adjust        = func(*kolk.Config) {}
@@ -36,7 +33,7 @@ func main() {
 		if *limit > 0 {
 			debug.SetMemoryLimit(*limit << 20)
 		} else {
-			fitContainer()
+			container.LimitGo()
 		}
 		if *profiles != "" {
 			profile(*profiles)

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/kolkstreams/kolk/integration/contract"
+	"github.com/kolkstreams/kolk/integration/requests"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/avro"
 	"github.com/kolkstreams/kolk/serde/registry"
@@ -27,41 +28,16 @@ var (
 	near    = window.Within(10 * time.Second).Grace(30 * time.Second)
 )
 
-// Package scale also builds this file with older commits of kolk, whose own files set these.
-var (
-	newUnordered = topology.New
-	newStrict    func(maxDelay time.Duration) *topology.Builder // since 0.7.0
-	setOrdered   func(*topology.Builder)                        // from 0.5.0 to 0.7.0
-
-	timedScenario func(contract.Flags) (*topology.Topology, error) // since 0.8.0
-)
-
-// builderFor returns the builder that the suffix of a scenario asks for, and the name without it.
-func builderFor(scenario string) (*topology.Builder, string) {
-	if name, ok := strings.CutSuffix(scenario, contract.Defaults); ok {
-		return topology.New(), name
-	}
-	if name, ok := strings.CutSuffix(scenario, "-strict"); ok && newStrict != nil {
-		return newStrict(2 * time.Second), name
-	}
-	b := newUnordered()
-	switch name, ok := strings.CutSuffix(scenario, "-ordered"); {
-	case ok && setOrdered != nil:
-		setOrdered(b)
-		return b, name
-	case ok && newStrict != nil:
-		return newStrict(0), name
-	}
-	return b, scenario
-}
-
 // scenario builds the topology of a scenario.
 func scenario(f contract.Flags) (*topology.Topology, error) {
-	if strings.HasPrefix(f.Scenario, "timed-") && timedScenario != nil {
-		return timedScenario(f)
+	if strings.HasPrefix(f.Scenario, "timed-") {
+		return timed(f)
 	}
-	b, name := builderFor(f.Scenario)
-	f.Scenario = name
+	b := topology.New()
+	name, isUnordered := strings.CutSuffix(f.Scenario, contract.Unordered)
+	if isUnordered {
+		b, f.Scenario = topology.NewUnordered(), name
+	}
 	in := topology.NewTopic(f.In[0], serde.String(), serde.Bytes())
 	switch f.Scenario {
 	case "count":
@@ -116,7 +92,7 @@ func scenario(f contract.Flags) (*topology.Topology, error) {
 			MapValues(func(row []byte) []byte { return row[:8] }).
 			To(topology.NewTopic(f.Out, window.KeySerde(serde.String(), hours), serde.Bytes()))
 	case "regroup":
-		b.Stream(in).GroupByKey().Count("counts", store.FiniteKeys(keys)).Stream().
+		requests.EachCount(b.Stream(in).GroupByKey().Count("counts", store.FiniteKeys(keys))).
 			GroupBy(func(key string, _ int64) string { return key[1:] + key[:1] }).
 			Aggregate("sums", serde.Int64(), store.FiniteKeys(keys), func(_ string, n, sum int64) int64 { return sum + n }).
 			To(topology.NewTopic(f.Out, serde.String(), serde.Int64()))
@@ -126,7 +102,7 @@ func scenario(f contract.Flags) (*topology.Topology, error) {
 	case "revenue":
 		revenue(b.Stream(in), window.Tumbling(5*time.Minute).Grace(time.Minute), f.Out)
 	case "revenue-live":
-		revenue(b.Stream(in), window.Tumbling(time.Second), f.Out)
+		revenue(b.Stream(in), window.Tumbling(time.Second).Grace(0), f.Out)
 	case "avro":
 		reg, known := registrytest.New()
 		known.SeedSchema(f.In[0]+"-value", 1, 1, sr.Schema{Schema: contract.AvroOrder})

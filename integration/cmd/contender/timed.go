@@ -14,22 +14,23 @@ import (
 	"github.com/kolkstreams/kolk/window"
 )
 
-func init() { timedScenario = timed }
-
-// timed builds the scenarios whose values have their event time.
+// timed builds the scenarios that declare an event time.
 func timed(f contract.Flags) (*topology.Topology, error) {
 	name, isInLogOrder := strings.CutSuffix(f.Scenario, contract.InLogOrder)
 	input := func(i int) topology.Topic[string, []byte] {
 		t := topology.NewTopic(f.In[i], serde.String(), serde.Bytes()).TimedBy(func(_ string, value []byte) time.Time {
 			return time.UnixMilli(int64(binary.BigEndian.Uint64(value[8:])))
 		})
+		if name == "timed-left-join" {
+			t = topology.NewTopic(f.In[i], serde.String(), serde.Bytes()).TimedByTimestamp()
+		}
 		if isInLogOrder {
 			return t.InLogOrder()
 		}
 		return t
 	}
 	b := topology.New()
-	switch in := b.Stream(input(0)); strings.TrimSuffix(name, contract.Defaults) {
+	switch in := b.Stream(input(0)); name {
 	case "timed-sum":
 		in.GroupByKey().Windowed(minutes).Aggregate("sums", serde.Int64(), func(_ string, value []byte, sum int64) int64 {
 			return sum + int64(binary.BigEndian.Uint64(value))
@@ -37,11 +38,15 @@ func timed(f contract.Flags) (*topology.Topology, error) {
 	case "timed-join":
 		in.JoinTable(b.Table("table", input(1), store.FiniteKeys(keys)), numbers).
 			To(topology.NewTopic(f.Out, serde.String(), serde.Bytes()))
+	case "timed-left-join":
+		in.LeftJoinTable(b.Table("table", input(1), store.FiniteKeys(keys)), sides).
+			To(topology.NewTopic(f.Out, serde.String(), serde.Int64()))
 	case "timed-process":
 		in.Process("count", func() *counter { return new(counter) }, counts).Stream.
 			To(topology.NewTopic(f.Out, serde.String(), serde.Int64()))
 	default:
-		return nil, fmt.Errorf("kolk's contender has no scenario %q, only timed-sum, timed-join and timed-process", name)
+		return nil, fmt.Errorf("kolk's contender has no scenario %q, only timed-sum, timed-join, timed-left-join "+
+			"and timed-process", name)
 	}
 	return b.Build()
 }

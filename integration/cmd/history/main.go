@@ -113,7 +113,7 @@ func prices(ctx context.Context, b *history.Bed, orders int) error {
 		return fmt.Errorf("changing prices: %w", err)
 	}
 	for _, p := range all {
-		if p.IsStrict && !p.Exact() {
+		if p.Contender == bench.Kolk && !p.Exact() {
 			err = errDifferent
 		}
 	}

@@ -3,7 +3,7 @@
 //
 //	go run ./cmd/network -links 0,2,10,40,2+10,2+100
 //	go run ./cmd/network -products kolk -against HEAD~1 -cases count,count@2+100
-//	go run ./cmd/network -cases live,hop,hop-ordered -seconds 10 -against /tmp/contender
+//	go run ./cmd/network -cases live,hop,timed-join -seconds 10 -against /tmp/contender
 //	go run ./cmd/network -products kolk -cases call-3 -runs 1 -seconds 5 -profiles profiles
 package main
 

@@ -60,17 +60,17 @@ final class Topologies {
                     .toStream()
                     .to(out, Produced.with(WindowedSerdes.timeWindowedSerdeFrom(String.class, size.toMillis()), COUNT));
             }
-            case "timed-join-versioned" -> {
-                KTable<String, byte[]> table = b.table(in[1], Consumed.with(KEY, VALUE),
-                    Materialized.<String, byte[]>as(Stores.persistentVersionedKeyValueStore("table", Duration.ofMinutes(10))));
-                input.join(table, Topologies::ids, Joined.with(KEY, VALUE, VALUE).withName("join").withGracePeriod(Duration.ofSeconds(2)))
-                    .to(out, Produced.with(KEY, VALUE));
-            }
+            case "timed-join-versioned" ->
+                input.join(versioned(b, in[1]), Topologies::ids, withGrace()).to(out, Produced.with(KEY, VALUE));
             case "join", "timed-join" -> {
                 KTable<String, byte[]> table = b.table(in[1], Consumed.with(KEY, VALUE), Materialized.as("table"));
                 input.join(table, Topologies::ids, Joined.with(KEY, VALUE, VALUE)).to(out, Produced.with(KEY, VALUE));
             }
-            case "left-join" -> {
+            case "timed-left-join-versioned" -> {
+                ValueJoiner<byte[], byte[], Long> sides = (value, row) -> row == null ? 1L : 2L;
+                input.leftJoin(versioned(b, in[1]), sides, withGrace()).to(out, Produced.with(KEY, COUNT));
+            }
+            case "left-join", "timed-left-join" -> {
                 KTable<String, byte[]> table = b.table(in[1], Consumed.with(KEY, VALUE), Materialized.as("table"));
                 ValueJoiner<byte[], byte[], Long> sides = (value, row) -> row == null ? 1L : 2L;
                 input.leftJoin(table, sides, Joined.with(KEY, VALUE, VALUE)).to(out, Produced.with(KEY, COUNT));
@@ -157,6 +157,15 @@ final class Topologies {
             default -> throw new IllegalArgumentException("unknown scenario " + scenario);
         }
         return b.build();
+    }
+
+    private static KTable<String, byte[]> versioned(StreamsBuilder b, String topic) {
+        return b.table(topic, Consumed.with(KEY, VALUE),
+            Materialized.<String, byte[]>as(Stores.persistentVersionedKeyValueStore("table", Duration.ofMinutes(10))));
+    }
+
+    private static Joined<String, byte[], byte[]> withGrace() {
+        return Joined.with(KEY, VALUE, VALUE).withName("join").withGracePeriod(Duration.ofSeconds(2));
     }
 
     private static KGroupedStream<String, byte[]> grouped(KStream<String, byte[]> input) {
