@@ -28,7 +28,8 @@ type ledger struct {
 	kinds     []kind
 	next      map[local.Partition]int64 // how far got has the topics
 	// lacksStart has the outputs that may no longer have all their values of the start.
-	lacksStart map[string]bool
+	lacksStart  map[string]bool
+	corrections corrections // of earlier backfills, among the records of got
 }
 
 func newLedger(p *Plan) *ledger {
@@ -179,7 +180,10 @@ func (l *ledger) follow(ctx context.Context, end cluster.Bound) error {
 		}
 		l.next[partition] = max(r.From, r.End)
 	}
-	return nil
+	if slices.Contains(l.kinds, events) {
+		l.corrections, err = l.p.readCorrections(ctx)
+	}
+	return err
 }
 
 func (l *ledger) read(ctx context.Context, to *spool, i int, r changelog.Range) error {
@@ -187,7 +191,8 @@ func (l *ledger) read(ctx context.Context, to *spool, i int, r changelog.Range) 
 		return nil
 	}
 	return l.p.c.Read(ctx, r, func(x changelog.Record) error {
-		return to.add(i, l.kinds[i], row{r.Partition, engine.Record{Key: x.Key, Value: x.Value, Time: x.Timestamp}})
+		record := engine.Record{Key: x.Key, Value: x.Value, Time: x.Timestamp, Offset: x.Offset}
+		return to.add(i, l.kinds[i], row{r.Partition, record})
 	})
 }
 

@@ -99,6 +99,11 @@ func (x *execution) writeNote(ctx context.Context, at recompute.Position) error 
 			note.Outputs = append(note.Outputs, out.Name)
 		}
 	}
+	sent, err := x.sentEvents(ctx)
+	if err != nil {
+		return err
+	}
+	note.Corrections = sent
 	return note.Write(ctx, x.c.Cluster)
 }
 

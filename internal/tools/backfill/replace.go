@@ -138,6 +138,8 @@ func (x *execution) outputWriter(out *output, erased *erasedFilter, send func(ro
 			out.Unchecked += int64(len(want))
 		case hasSavedResults && isReplacedSince(want, got):
 			missing = want[len(want)-1:]
+		case out.HasEvents && x.ledger.hasWrongCorrection(out.Name, want, got):
+			missing = want
 		case out.HasEvents:
 			missing = missingEvents(want, got)
 		default:

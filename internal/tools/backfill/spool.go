@@ -32,7 +32,8 @@ type row struct {
 	engine.Record
 }
 
-// spool sorts rows on disk, by their groups. Its values are those of amend.AppendRow, and its keys:
+// spool sorts rows on disk, by their groups. Its values are the offset as a varint and the result
+// of amend.AppendRow. Its keys are:
 //
 //	topic (2) | order (8) | length (2) | key | time of a version (8 or 0) | place in the group (8)
 type spool struct {
@@ -76,12 +77,14 @@ func (s *spool) add(topic int, k kind, r row) error {
 	s.key = be.AppendUint64(key, place)
 
 	r.Key = r.Key[:0] // the value only tells whether it is null
-	s.value = amend.AppendRow(s.value[:0], r.partition, r.Record)
+	s.value = amend.AppendRow(binary.AppendVarint(s.value[:0], r.Offset), r.partition, r.Record)
 	return s.sorter.Add(nil, s.key, s.value)
 }
 
 func decode(key, value []byte) (r row) {
-	r.partition, r.Record = amend.DecodeRow(value)
+	offset, size := binary.Varint(value)
+	r.partition, r.Record = amend.DecodeRow(value[size:])
+	r.Offset = offset
 	if r.Key != nil {
 		r.Key = key[headSize:][:be.Uint16(key[headSize-2:])]
 	}

@@ -39,6 +39,9 @@ type Note struct {
 	// IsDoubted is set if the rows may lack any record of the ranges.
 	IsDoubted bool     `json:"doubted,omitzero"`
 	Failures  Failures `json:"failures,omitzero"`
+	// Corrections has the offsets of the past events that the backfill has sent, by
+	// "<topic>/<id of the topic>/<partition>".
+	Corrections map[string]Range `json:"corrections,omitempty"`
 
 	// LastAll is the stamp of the last `backfill --all` before this one. Its restore has created the
 	// repartition topics of Inputs.
