@@ -7,6 +7,7 @@ import (
 	"hash/maphash"
 	"math"
 	"slices"
+	"sort"
 	"sync"
 
 	"github.com/kolkstreams/kolk/changelog"
@@ -14,6 +15,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // version is a record in the changelog of a table.
@@ -21,32 +23,45 @@ type version struct {
 	time   int64 // event time
 	hash   uint64
 	exists bool // false for a delete
+
+	// These ascend even if the times do not, so that a letter need not look at all versions.
+	earliestFrom int64 // the least time from this version on
+	latestRowTo  int64 // the greatest time of a row up to this version
 }
 
-// history has the versions of a row, in the order of the log.
+// history has the versions of a row in the order of the log; in a versioned table, of their times.
 type history []version
 
-// at returns the version that a record of some time would have joined.
-func (h history) at(time int64) (found version) {
-	for _, v := range h {
-		if v.time <= time {
-			found = v
-		}
+// index prepares a complete history for at and firstAfter.
+func (h history) index(isVersioned bool) {
+	if isVersioned {
+		slices.SortStableFunc(h, func(a, b version) int { return cmp.Compare(a.time, b.time) })
 	}
-	return found
+	earliest, latest := int64(math.MaxInt64), int64(math.MinInt64)
+	for i, v := range slices.Backward(h) {
+		earliest = min(earliest, v.time)
+		h[i].earliestFrom = earliest
+	}
+	for i, v := range h {
+		if v.exists {
+			latest = max(latest, v.time)
+		}
+		h[i].latestRowTo = latest
+	}
 }
 
-// sorted returns the versions in the order of their times, as a versioned table has them.
-func (h history) sorted() history {
-	return slices.SortedStableFunc(slices.Values(h), func(a, b version) int { return cmp.Compare(a.time, b.time) })
+// at returns the version that a record of some time would have joined: the last that is not later.
+func (h history) at(time int64) version {
+	if i := sort.Search(len(h), func(i int) bool { return h[i].earliestFrom > time }); i > 0 {
+		return h[i-1]
+	}
+	return version{}
 }
 
 // firstAfter returns the first row after a time.
 func (h history) firstAfter(time int64) version {
-	for _, v := range h {
-		if v.time > time && v.exists {
-			return v
-		}
+	if i := sort.Search(len(h), func(i int) bool { return h[i].latestRowTo > time }); i < len(h) {
+		return h[i]
 	}
 	return version{}
 }
@@ -140,13 +155,17 @@ func (h *histories) readTable(ctx context.Context, c *admin.Client, table string
 			}
 			at, err := topic.EventTime(&record)
 			if err == nil { // else the table has not taken it
-				rows[string(key)] = append(rows[string(key)], version{at, maphash.Bytes(seed, r.Value), r.Value != nil})
+				v := version{time: at, hash: maphash.Bytes(seed, r.Value), exists: r.Value != nil}
+				rows[string(key)] = append(rows[string(key)], v)
 			}
 			return nil
 		})
 		if err != nil {
 			return nil, err
 		}
+	}
+	for _, row := range rows {
+		row.index(store.Decl.Layout.Form == state.ByVersion)
 	}
 	return rows, nil
 }

@@ -135,7 +135,7 @@ func (s *scanner) findRowAsOf(l *Letter, x lookup) (_ rowState, warning string) 
 		return unchecked, ""
 	case err != nil:
 		return stillMissing, fmt.Sprintf("%s; the rows cannot be checked (%v)", warning, err)
-	case !versions.sorted().at(l.record.Timestamp).exists:
+	case !versions.at(l.record.Timestamp).exists:
 		return stillMissing, warning
 	}
 	return asThen, ""

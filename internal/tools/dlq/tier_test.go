@@ -1,0 +1,5 @@
+//go:build scenarios
+
+package dlq
+
+import _ "github.com/kolkstreams/kolk/internal/testing/tier"
