@@ -16,18 +16,36 @@ import (
 // are written as integers, they may differ by tolerance, as a part of the larger one. Other text is
 // equal only to itself.
 func EqualJSON(a, b []byte, tolerance float64) bool {
-	if bytes.Equal(a, b) {
+	return (&JSON{Text: a}).Equal(&JSON{Text: b}, tolerance)
+}
+
+// JSON is a text that is parsed at most once, however many others it is compared with.
+type JSON struct {
+	Text []byte
+
+	value             any
+	isParsed, isValid bool
+}
+
+// Equal is EqualJSON.
+func (j *JSON) Equal(other *JSON, tolerance float64) bool {
+	if bytes.Equal(j.Text, other.Text) {
 		return true
 	}
-	var values [2]any
-	for i, text := range [][]byte{a, b} {
-		d := json.NewDecoder(bytes.NewReader(text))
-		d.UseNumber()
-		if !utf8.Valid(text) || d.Decode(&values[i]) != nil || len(bytes.TrimSpace(text[d.InputOffset():])) > 0 {
-			return false
-		}
+	j.parse()
+	other.parse()
+	return j.isValid && other.isValid && within(tolerance).equal(j.value, other.value)
+}
+
+func (j *JSON) parse() {
+	if j.isParsed {
+		return
 	}
-	return within(tolerance).equal(values[0], values[1])
+	d := json.NewDecoder(bytes.NewReader(j.Text))
+	d.UseNumber()
+	err := d.Decode(&j.value)
+	j.isParsed = true
+	j.isValid = err == nil && utf8.Valid(j.Text) && len(bytes.TrimSpace(j.Text[d.InputOffset():])) == 0
 }
 
 type within float64
@@ -48,10 +66,12 @@ func (w within) equal(a, b any) bool {
 }
 
 func (w within) isNear(a, b json.Number) bool {
+	if w <= 0 || !strings.ContainsAny(string(a+b), ".eE") {
+		return false
+	}
 	x, errX := a.Float64()
 	y, errY := b.Float64()
-	return w > 0 && errX == nil && errY == nil && strings.ContainsAny(string(a+b), ".eE") &&
-		math.Abs(x-y) <= float64(w)*max(math.Abs(x), math.Abs(y))
+	return errX == nil && errY == nil && math.Abs(x-y) <= float64(w)*max(math.Abs(x), math.Abs(y))
 }
 
 // decimal is the one spelling of a number. A big.Rat would take long for 1e999999.

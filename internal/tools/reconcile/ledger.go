@@ -116,6 +116,8 @@ type cell struct {
 
 func (c cell) partition() int32 { return int32(c.place >> 16) }
 
+func byValue(a, b cell) int { return bytes.Compare(a.value, b.value) }
+
 // group has the rows with one id.
 type group struct {
 	head   []byte
@@ -240,7 +242,6 @@ func (g *group) match(byPlace bool, same func(want, got []byte) bool) (equal int
 	if len(wants) == 1 && len(gots) == 1 && meet(wants[0], gots[0]) && bytes.Equal(wants[0].value, gots[0].value) {
 		return 1, nil
 	}
-	byValue := func(a, b cell) int { return bytes.Compare(a.value, b.value) }
 	slices.SortStableFunc(wants, byValue)
 	slices.SortStableFunc(gots, byValue)
 	var extra []cell

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
+	"github.com/kolkstreams/kolk/serde"
 )
 
 // All events have the null key. Three have other bytes on the two sides.
@@ -42,4 +44,29 @@ func TestEventsWithoutTimesAreNotInMemoryTogether(t *testing.T) {
 			t.Errorf("with %d others, %d are equal; cut: %v; %v", others, equal, hasCut, err)
 		}
 	}
+}
+
+// Times of a day, or null keys, give an output many events with one key and time.
+func BenchmarkMatchManyEvents(b *testing.B) {
+	codec := text.NewCodec(b.Context(), serde.JSON[map[string]int](), serde.Target{})
+	t := &tally{target: &target{value: codec}, options: new(Options)}
+	events := func(first int) (all []cell) {
+		for i := range 1000 {
+			all = append(all, cell{value: fmt.Appendf(nil, `{"cents":%d}`, first+i*7%1000)})
+		}
+		return all
+	}
+	b.Run("different", func(b *testing.B) {
+		for b.Loop() {
+			g := group{cells: [sides][]cell{want: events(0), got: events(1000)}}
+			g.match(false, t.same)
+		}
+	})
+	b.Run("from before a restore", func(b *testing.B) {
+		for b.Loop() {
+			g := group{cells: [sides][]cell{want: events(0), earlier: events(0)}}
+			_, rest := g.match(false, t.same)
+			g.standIn(rest, t.same)
+		}
+	})
 }

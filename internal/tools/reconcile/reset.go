@@ -17,6 +17,7 @@ const beforeReset = "they are from before the reset"
 
 // match is group.match for a recomputation.
 func (t *tally) match(v *view, g *group) (equal int64, rest []pair) {
+	clear(t.decoded) // values may be large, and only a group has a bound on its memory
 	if g.isEarlier && len(g.cells[want]) > 0 && !v.after.IsRestored() {
 		g.cells[got] = g.cells[got][:0] // the present run had to send them again
 	}
@@ -36,9 +37,16 @@ func (t *tally) match(v *view, g *group) (equal int64, rest []pair) {
 // standIn lets events from before the reset stand for missing ones, where others of their key and
 // time have followed it. It returns how many do, and the pairs that are left.
 func (g *group) standIn(rest []pair, same func(want, got []byte) bool) (equal int64, _ []pair) {
+	slices.SortStableFunc(g.cells[earlier], byValue)
 	rest = slices.DeleteFunc(rest, func(p pair) bool {
+		if p.got.value != nil {
+			return false
+		}
 		cells := g.cells[earlier]
-		i := slices.IndexFunc(cells, func(c cell) bool { return p.got.value == nil && same(p.want.value, c.value) })
+		i, hasSameBytes := slices.BinarySearchFunc(cells, p.want, byValue)
+		if !hasSameBytes {
+			i = slices.IndexFunc(cells, func(c cell) bool { return same(p.want.value, c.value) })
+		}
 		if i >= 0 {
 			g.cells[earlier], equal = slices.Delete(cells, i, i+1), equal+1
 		}

@@ -41,6 +41,8 @@ type tally struct {
 	backfilled time.Time // see view.lastBackfill
 	// showsEachValue is set if a right row has no value that the recomputation does not pass through.
 	showsEachValue bool
+
+	decoded map[string]*diff.JSON // some values of the present group
 }
 
 func (v *view) newTally(t *target, wanted string) *tally {
@@ -61,7 +63,21 @@ func (t *target) json(value []byte) (text jsontext.Value) {
 }
 
 func (t *tally) same(a, b []byte) bool {
-	return diff.EqualJSON(t.json(a), t.json(b), t.options.Tolerance)
+	return t.decode(a).Equal(t.decode(b), t.options.Tolerance)
+}
+
+// decode keeps recent results, because group.match compares a value with up to lookAhead others.
+func (t *tally) decode(value []byte) *diff.JSON {
+	decoded, ok := t.decoded[string(value)]
+	if ok && len(value) > 0 { // an absent value and an empty one have the same key
+		return decoded
+	}
+	if t.decoded == nil || len(t.decoded) >= 4*lookAhead {
+		t.decoded = make(map[string]*diff.JSON)
+	}
+	decoded = &diff.JSON{Text: t.json(value)}
+	t.decoded[string(value)] = decoded
+	return decoded
 }
 
 // excuse returns why a row may differ without a fault, or nothing.
