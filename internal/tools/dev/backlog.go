@@ -15,7 +15,7 @@ import (
 // backlog.
 func (s *session) writeBacklog(ctx context.Context) error {
 	// With From, the application would skip lines that are there at its start.
-	hasFrom := slices.ContainsFunc(s.graph.Inputs(), func(in *graph.Input) bool { return in.Start != graph.Start{} })
+	hasFrom := slices.ContainsFunc(s.sources, func(in *graph.Input) bool { return in.Start != graph.Start{} })
 	if !s.graph.IsOrdered || s.IsTyped || hasFrom || !s.End && !s.sortsAnInput() {
 		return nil
 	}
@@ -47,8 +47,11 @@ func (s *session) writeBacklog(ctx context.Context) error {
 
 // partitions returns the number of partitions of an input; 0 if it is not known yet.
 func (s *session) partitions(topic string) int32 {
-	if s.instance == nil {
-		return int32(len(s.broker.PartitionInfos(topic)))
+	if s.instance != nil {
+		return s.instance.Partitions(topic)
 	}
-	return s.instance.Partitions(topic)
+	if s.counts[topic] == 0 { // the broker answers on its own goroutine, which is slow for each line
+		s.counts[topic] = int32(len(s.broker.PartitionInfos(topic)))
+	}
+	return s.counts[topic]
 }

@@ -54,6 +54,8 @@ type Summary struct {
 type session struct {
 	Config
 	graph    *graph.Graph
+	sources  []*graph.Input // of graph
+	inputs   []string       // see inputsOf
 	catalog  *text.Catalog
 	broker   *broker
 	client   *kgo.Client
@@ -65,6 +67,7 @@ type session struct {
 	batch      []*kgo.Record // not sent yet; all of one topic, except in a backlog
 	lastTime   time.Time     // of the last line that had one
 	read       map[partition]int64
+	counts     map[string]int32 // of partitions, until the application starts
 	lines      source
 	hasBacklog bool
 	newest     newestLines // nil if OlderLine is not to be called
@@ -75,7 +78,9 @@ const showEvery = 100 * time.Millisecond
 
 // Run returns when the input is processed, or when ctx ends. Call Isolate first.
 func Run(ctx context.Context, c Config) (err error) {
-	s := &session{Config: c, graph: graph.GraphOf(c.Topology), read: make(map[partition]int64)}
+	s := &session{Config: c, graph: graph.GraphOf(c.Topology), read: make(map[partition]int64),
+		counts: make(map[string]int32)}
+	s.sources, s.inputs = s.graph.Inputs(), inputsOf(s.graph)
 	s.catalog = text.NewRegistering(context.WithoutCancel(ctx), s.graph, c.App.Application) // see showRest
 	if s.App.StateDir, err = os.MkdirTemp("", "kolk-dev-"); err != nil {
 		return fmt.Errorf("make a state directory: %w; set TMPDIR to a writable directory", err)
@@ -156,7 +161,7 @@ func (s *session) feed(ctx context.Context, app *kolk.App) error {
 	if err != nil {
 		return err
 	}
-	s.Started(s.App.Brokers[0], app.Health().URL, s.inputs())
+	s.Started(s.App.Brokers[0], app.Health().URL, s.inputs)
 	lines, tick := s.lines.all(ctx), time.NewTicker(showEvery)
 	defer tick.Stop()
 	for err == nil {

@@ -49,15 +49,33 @@ type line struct {
 	Record
 	number int
 	err    error
+
+	key, value []byte // as its topic encodes them, if isParsed
+	isParsed   bool
+}
+
+// parse sets key and value. It does that only once, since it takes longer than processing the line.
+func (l *line) parse(t *text.Topic) (err error) {
+	if l.isParsed {
+		return nil
+	}
+	if len(l.Key) > 0 {
+		l.key, err = t.Key.Parse(l.Key)
+	}
+	if err == nil {
+		l.value, err = t.Value.Parse(l.Value)
+	}
+	l.isParsed = err == nil
+	return err
 }
 
 // readLines reads in the background, because a terminal blocks.
-func readLines(ctx context.Context, r io.Reader) <-chan line {
-	lines := make(chan line, 16)
+func readLines(ctx context.Context, r io.Reader) <-chan *line {
+	lines := make(chan *line, 16)
 	go func() {
 		defer close(lines)
 		for raw, err := range text.Lines(r) {
-			l := line{number: raw.Number, err: err}
+			l := &line{number: raw.Number, err: err}
 			if err == nil {
 				l.err = raw.Unmarshal(&l.Record)
 			}
@@ -76,7 +94,7 @@ func readLines(ctx context.Context, r io.Reader) <-chan line {
 }
 
 // take adds a line to the batch.
-func (s *session) take(ctx context.Context, l line) error {
+func (s *session) take(ctx context.Context, l *line) error {
 	var r *kgo.Record
 	r, l.err = s.recordOf(ctx, l)
 	if l.err != nil || len(s.batch) == maxBatch || len(s.batch) > 0 && s.batch[0].Topic != r.Topic {
@@ -95,11 +113,11 @@ func (s *session) take(ctx context.Context, l line) error {
 }
 
 // recordOf returns the record of the next line.
-func (s *session) recordOf(ctx context.Context, l line) (*kgo.Record, error) {
+func (s *session) recordOf(ctx context.Context, l *line) (*kgo.Record, error) {
 	if l.err != nil {
 		return nil, l.err
 	}
-	r, err := s.encode(ctx, l.Record)
+	r, err := s.encode(ctx, l)
 	if err != nil {
 		return nil, text.Line{Number: l.number}.Wrap(err)
 	}
@@ -108,7 +126,7 @@ func (s *session) recordOf(ctx context.Context, l line) (*kgo.Record, error) {
 	return r, nil
 }
 
-func (s *session) encode(ctx context.Context, l Record) (r *kgo.Record, err error) {
+func (s *session) encode(ctx context.Context, l *line) (r *kgo.Record, err error) {
 	switch {
 	case len(l.Value) == 0:
 		return nil, errors.New(`it has no "value": give one, or null for a tombstone`)
@@ -119,16 +137,11 @@ func (s *session) encode(ctx context.Context, l Record) (r *kgo.Record, err erro
 	if err != nil {
 		return nil, err
 	}
-	r = &kgo.Record{Topic: t.Name}
-	if len(l.Key) > 0 {
-		r.Key, err = t.Key.Parse(l.Key)
-	}
-	if err == nil {
-		r.Value, err = t.Value.Parse(l.Value)
-	}
+	err = l.parse(t)
 	if err != nil {
 		return nil, fmt.Errorf("topic %s: %w", t.Name, err)
 	}
+	r = &kgo.Record{Topic: t.Name, Key: l.key, Value: l.value}
 	size := len(r.Key) + len(r.Value)
 	for _, name := range slices.Sorted(maps.Keys(l.Headers)) {
 		value, err := rawBytes.Parse(l.Headers[name])
@@ -150,10 +163,10 @@ func (s *session) encode(ctx context.Context, l Record) (r *kgo.Record, err erro
 	return r, err
 }
 
-// inputs returns the topics and patterns that the topology reads.
-func (s *session) inputs() []string {
-	names, _ := s.graph.UserTopics()
-	for _, in := range s.graph.Anchors() {
+// inputsOf returns the topics and patterns that a topology reads.
+func inputsOf(g *graph.Graph) []string {
+	names, _ := g.UserTopics()
+	for _, in := range g.Anchors() {
 		names = append(names, "/"+in.Pattern.Expr+"/")
 	}
 	slices.Sort(names)
@@ -162,7 +175,7 @@ func (s *session) inputs() []string {
 
 // topic returns the input that a line names. It creates one that a pattern matches.
 func (s *session) topic(ctx context.Context, name string) (*text.Topic, error) {
-	inputs := s.inputs()
+	inputs := s.inputs
 	if name == "" {
 		if len(inputs) > 1 || len(s.graph.Anchors()) > 0 {
 			return nil, fmt.Errorf(`it names no topic: give "topic" or --topic, one of %s`, strings.Join(inputs, ", "))

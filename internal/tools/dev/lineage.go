@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -33,6 +34,20 @@ type cause struct {
 	record position
 }
 
+// effect is a record of a partition, with its cause.
+type effect struct {
+	offset int64
+	cause
+}
+
+// findEffect returns the index that an offset has, or would have.
+func findEffect(all []effect, offset int64) (int, bool) {
+	if len(all) == 0 || all[len(all)-1].offset < offset {
+		return len(all), false
+	}
+	return slices.BinarySearchFunc(all, offset, func(e effect, at int64) int { return cmp.Compare(e.offset, at) })
+}
+
 func withCause(ctx context.Context, c cause) context.Context {
 	return context.WithValue(ctx, cause{}, c)
 }
@@ -55,14 +70,14 @@ type lineage struct {
 	aliases graph.Aliases
 
 	mu     sync.Mutex
-	causes map[position]cause
+	causes map[partition][]effect // by offset; a map of all records of a backlog would be slow
 	drops  []kolk.Drop
 }
 
 // watch adds hooks to those of the service.
 func (l *lineage) watch(c *kolk.Config) {
 	own := cmp.Or(c.Hooks, new(kolk.Hooks))
-	l.causes, c.Hooks, c.Kafka = make(map[position]cause), new(*own), []kgo.Opt{kgo.WithHooks(l)}
+	l.causes, c.Hooks, c.Kafka = make(map[partition][]effect), new(*own), []kgo.Opt{kgo.WithHooks(l)}
 	c.Hooks.OnProcess = func(r *kgo.Record, hasState bool) (context.Context, func(error)) {
 		ctx, done := context.Background(), func(error) {}
 		if own.OnProcess != nil {
@@ -85,7 +100,9 @@ func (l *lineage) OnProduceRecordUnbuffered(r *kgo.Record, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if c := causeOf(r); err == nil && c != (cause{}) {
-		l.causes[positionOf(r)] = c
+		p := positionOf(r).partition
+		i, _ := findEffect(l.causes[p], r.Offset) // dev and the application may both write a topic
+		l.causes[p] = slices.Insert(l.causes[p], i, effect{r.Offset, c})
 	}
 }
 
@@ -93,12 +110,17 @@ func (l *lineage) OnProduceRecordUnbuffered(r *kgo.Record, err error) {
 func (l *lineage) prefix(p position) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for c, ok := l.causes[p]; ok; c, ok = l.causes[c.record] {
+	for {
+		i, ok := findEffect(l.causes[p.partition], p.offset)
+		if !ok {
+			return ""
+		}
+		c := l.causes[p.partition][i].cause
 		if c.line > 0 {
 			return fmt.Sprintf("line %d: ", c.line)
 		}
+		p = c.record
 	}
-	return ""
 }
 
 // forget is called when all records are processed and shown.

@@ -52,7 +52,7 @@ func (s *session) isOlder(newest newestLines, topic string, r *engine.Record) bo
 		return false
 	}
 	anchors := s.graph.Matching(s.App.Application, topic)
-	isSorted := slices.ContainsFunc(s.graph.Inputs(), func(in *graph.Input) bool {
+	isSorted := slices.ContainsFunc(s.sources, func(in *graph.Input) bool {
 		return in.Disorder > 0 && (in.Name == topic || slices.Contains(anchors, in))
 	})
 	return newest.add(topic, at, isSorted)
@@ -62,5 +62,5 @@ func (s *session) isOlder(newest newestLines, topic string, r *engine.Record) bo
 func (s *session) isLoadedFirst(topic string) bool {
 	isGlobal := func(t *graph.GlobalTable) bool { return t.Topic == topic }
 	loads := func(in *graph.Input) bool { return in.Name == topic && in.Load != graph.LoadsNothing }
-	return slices.ContainsFunc(s.graph.Globals, isGlobal) || slices.ContainsFunc(s.graph.Inputs(), loads)
+	return slices.ContainsFunc(s.graph.Globals, isGlobal) || slices.ContainsFunc(s.sources, loads)
 }

@@ -20,8 +20,8 @@ const pipeEndsWithin = 2 * time.Second
 
 // source gives the lines of the input.
 type source struct {
-	ahead []line // are read, and not taken yet
-	rest  <-chan line
+	ahead []*line // are read, and not taken yet
+	rest  <-chan *line
 }
 
 // readAhead reads up to the end of the input, or up to a line that cannot be parsed. With
@@ -50,7 +50,7 @@ func (src *source) readAhead(ctx context.Context, isPatient bool) error {
 }
 
 // takeAhead removes the lines that are read.
-func (src *source) takeAhead() []line {
+func (src *source) takeAhead() []*line {
 	ahead := src.ahead
 	src.ahead = nil
 	return ahead
@@ -58,15 +58,15 @@ func (src *source) takeAhead() []line {
 
 // endWith makes a bad line the last one.
 func (src *source) endWith(err error) {
-	none := make(chan line)
+	none := make(chan *line)
 	close(none)
-	src.ahead, src.rest = []line{{err: err}}, none
+	src.ahead, src.rest = []*line{{err: err}}, none
 }
 
 // all returns the lines that are not taken yet.
-func (src *source) all(ctx context.Context) <-chan line {
-	lines, ahead := make(chan line, cap(src.rest)), src.takeAhead()
-	pass := func(l line) bool {
+func (src *source) all(ctx context.Context) <-chan *line {
+	lines, ahead := make(chan *line, cap(src.rest)), src.takeAhead()
+	pass := func(l *line) bool {
 		select {
 		case lines <- l:
 			return true
@@ -101,25 +101,21 @@ func isFile(r io.Reader) bool {
 }
 
 func (s *session) sortsAnInput() bool {
-	return slices.ContainsFunc(s.graph.Inputs(), func(in *graph.Input) bool { return in.Disorder > 0 })
+	return slices.ContainsFunc(s.sources, func(in *graph.Input) bool { return in.Disorder > 0 })
 }
 
 // hasOlderLine reports whether a line that is read ahead should go before an earlier one.
 func (s *session) hasOlderLine() bool {
 	newest, stamp, now := make(newestLines), time.Time{}, time.Now()
-	usual := cmp.Or(s.inputs()...)
+	usual := cmp.Or(s.inputs...)
 	for _, l := range s.lines.ahead {
 		stamp = cmp.Or(l.Time, stamp)
 		t, _ := s.catalog.Topic(cmp.Or(l.Topic, s.Topic, usual))
-		r := engine.Record{Time: cmp.Or(stamp, now).UnixMilli()}
-		var keyErr, valueErr error
-		if len(l.Key) > 0 {
-			r.Key, keyErr = t.Key.Parse(l.Key)
-		}
-		r.Value, valueErr = t.Value.Parse(l.Value)
-		if cmp.Or(l.err, keyErr, valueErr) != nil { // it ends the input
+		err := cmp.Or(l.err, l.parse(t))
+		if err != nil { // it ends the input
 			return false
 		}
+		r := engine.Record{Key: l.key, Value: l.value, Time: cmp.Or(stamp, now).UnixMilli()}
 		if s.isOlder(newest, t.Name, &r) {
 			return true
 		}

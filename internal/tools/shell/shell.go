@@ -52,6 +52,9 @@ func Line(s string) string { return escape(s, "") }
 func Lines(s string) string { return escape(s, "\n\t") }
 
 func escape(s, keep string) string {
+	if !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' }) {
+		return s
+	}
 	var b strings.Builder
 	for s != "" {
 		r, n := utf8.DecodeRuneInString(s)

@@ -119,8 +119,9 @@ type devRun struct {
 }
 
 const (
-	devPartitions = 64 // each task opens a database
-	devDrops      = 10 // how many of one kind are printed
+	devPartitions = 64       // each task opens a database
+	devDrops      = 10       // how many of one kind are printed
+	devBuffer     = 64 << 10 // bytes of results in one write
 )
 
 func (d *devRun) run(ctx context.Context) (err error) {
@@ -189,20 +190,28 @@ func (d *devRun) olderLine(number int) {
 
 func (d *devRun) results(records []dev.Record, drops []dev.Drop) error {
 	out := &d.e.Out
+	var unwritten strings.Builder // a write for each record would cost more than computing it
+	buffered := output.Printer{Format: out.Format, Stdout: &unwritten}
 	for _, r := range records {
-		if d.written++; r.Failure != "" {
+		d.written++
+		if r.Failure != "" || unwritten.Len() >= devBuffer {
+			out.Raw(unwritten.String())
+			unwritten.Reset()
+		}
+		if r.Failure != "" {
 			d.letters++
 			out.Note("%s", r.Failure)
 		}
 		switch out.Format {
 		case output.JSON:
-			_ = out.JSONLine(r) // Err has the error
+			_ = buffered.JSONLine(r) // Err has the error
 		case output.CSV:
 			d.csv.Row(r.Topic, r.Key, r.Value, r.Time)
 		default:
-			out.Say("%s  %s  %s", r.Topic, r.Key, r.Value)
+			buffered.Say("%s  %s  %s", r.Topic, r.Key, r.Value)
 		}
 	}
+	out.Raw(unwritten.String())
 	d.csv.End()
 	for _, drop := range drops {
 		if isSuperseded(drop.Drop) {
@@ -213,7 +222,7 @@ func (d *devRun) results(records []dev.Record, drops []dev.Drop) error {
 			out.Note("%sdropped by %s", drop.Prefix, kind)
 		}
 	}
-	return out.Err()
+	return cmp.Or(buffered.Err(), out.Err())
 }
 
 func (d *devRun) ended(s dev.Summary) {

@@ -256,3 +256,21 @@ func TestDevPrintsJSONWindowKeysAsTheTopicHasThem(t *testing.T) {
 	devPrints(b.ok("dev"),
 		`out  {"key":"k\u009b","start":"1970-01-01T00:00:00.000Z","end":"1970-01-01T01:00:00.000Z"}  "v"`)
 }
+
+func BenchmarkDevReadsAFile(b *testing.B) {
+	var lines strings.Builder
+	fmt.Fprintln(&lines, devPlan("gold", "18:00"))
+	for i := range 20_000 {
+		fmt.Fprintln(&lines, devEvent(fmt.Sprint(i), "ann", i, "18:01"))
+	}
+	for b.Loop() {
+		e := &verbs.Env{Service: offlineBinary(nil, shoptest.Shop{}.Builder).Service}
+		root := e.Root("shop")
+		root.SetIn(strings.NewReader(lines.String()))
+		root.SetOut(io.Discard)
+		root.SetErr(io.Discard)
+		if code := e.Execute(b.Context(), root, []string{"dev", "--end"}); code != 0 {
+			b.Fatalf("dev exits with %d", code)
+		}
+	}
+}
