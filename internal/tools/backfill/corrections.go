@@ -53,8 +53,8 @@ func (x *execution) sentEvents(ctx context.Context) (map[string]backfilled.Range
 	return sent, err
 }
 
-// hasWrongCorrection reports whether a backfill has sent an event of a group that is not wanted, and
-// the wanted ones have not been sent again since.
+// hasWrongCorrection reports whether a backfill has sent an event of a group that is not wanted,
+// and the wanted ones have not been sent again since.
 func (l *ledger) hasWrongCorrection(topic string, want, got []row) bool {
 	if len(l.corrections) == 0 {
 		return false
