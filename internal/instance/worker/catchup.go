@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/clocks"
@@ -19,7 +20,9 @@ func (w *Worker) CatchUp(ctx context.Context) (pending []clocks.Pending, ok bool
 	result := make(chan []clocks.Pending, 1)
 	w.do(ctx, func() {
 		switch w.setCatchingUp(true); {
-		case w.state != processing || !w.isIdle():
+		case w.state != processing:
+		case !w.isIdle(): // else each line of dev with a sorted input would wait for askPrompt
+			w.lanes[wholeSurveys].next = time.Time{}
 		case w.hasWork():
 			w.commitNow = true
 		case w.isAtRest(ctx):
