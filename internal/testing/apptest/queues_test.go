@@ -42,7 +42,7 @@ func TestManyTasksFetchLessAtATime(t *testing.T) {
 		return all, each
 	}
 	// Until it has fetched any, a worker assumes that records take 16 times their size in its queues.
-	if all, each := fetched(1); all != 8<<20 || each != 1<<20/16 {
+	if all, each := fetched(1); all != 8<<20 || each != 1<<19/16 {
 		t.Errorf("one task fetches %d bytes, and %d from a partition", all, each)
 	}
 	if all, each := fetched(30); all > 1<<20 || each > 100_000/16 {
