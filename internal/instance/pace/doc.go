@@ -20,8 +20,7 @@
 // wait in the worker. That is until shortly before its next commit, or before its next timer of the
 // wall clock. Then it fetches them, asks for one survey if its tasks need one, and processes them.
 //
-// Such an interval begins with the last commit, up to half of its length before that has ended. With
-// the default of 100 ms, the rest looks like this:
+// With the default interval of 100 ms, such an interval looks like this:
 //
 //	commit ends        asleep: no requests        fetch, survey, process    commit begins
 //	|---------------------------------------------|<------ the lead ------>|
@@ -29,7 +28,8 @@
 // The lead is a round trip or the time of a survey, plus the longest time that the tasks have
 // needed in recent intervals. A survey is the set of requests that lets event time move: see
 // package clocks. Workers that need surveys shorten an interval to commit together, so that one
-// survey serves them all. A worker whose lead exceeds half of the interval does not sleep.
+// survey serves them all. A worker whose lead exceeds half of the interval does not sleep. One that
+// reads a repartition topic shortens its interval by half of the time of its last commit.
 //
 // The rule applies after three small commits in a row, so a lone record is still fetched at once.
 // It does not apply where somebody could tell the difference: see Pacer.mayDelay and Task.IsPrompt.

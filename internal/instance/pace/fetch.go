@@ -119,8 +119,12 @@ func (p *Pacer) PlanWakeUp(w Worker, c Commit) {
 	if !p.light.isSteady(now) {
 		return
 	}
-	// Else the time of each commit would add to the wait of a record, at each repartition topic again.
-	commitAt, lead := now.Add(every-min(c.Took, every/2)), p.light.lead(now, every)
+	commitAt, lead := now.Add(every), p.light.lead(now, every)
+	// A record comes through a repartition topic just as a commit ends, so it waits for a whole
+	// interval and the next commit. To make up for all of that commit would cost a third more requests.
+	if w.hasTask(func(t Task) bool { return t.ReadsRepartition }) {
+		commitAt = commitAt.Add(-min(c.Took, every) / 2)
+	}
 	// Workers that commit at different times would each need a survey of their own.
 	if p.light.needsSurveys(now, every) {
 		lead = lead.Truncate(leadStep) + leadStep

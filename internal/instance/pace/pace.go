@@ -36,8 +36,9 @@ type Task struct {
 	IsReady  bool
 	WaitsFor engine.Reason
 
-	HasUncommitted bool
-	IsWatched      bool // somebody watches a key of its stores
+	ReadsRepartition bool // one of its inputs is a repartition topic
+	HasUncommitted   bool
+	IsWatched        bool // somebody watches a key of its stores
 	// IsPrompt is set if a later fetch could change a result, or show in the program's own code.
 	IsPrompt bool
 	// MayWaitForMaxIdle is set if its records can wait for those of other partitions.

@@ -101,34 +101,39 @@ func backlog(s *scene) {
 }
 
 func TestWhenAWorkerCommitsAndFetches(t *testing.T) {
-	const light = defaultInterval - commitTime // so commits begin at intervals of the default
-	const extended, asleep = workPerCommit * commitTime, light - roundTrip
+	const extended, asleep = workPerCommit * commitTime, defaultInterval - roundTrip
 	for name, c := range map[string]struct {
 		change          func(*scene)
 		interval, sleep time.Duration
 	}{
-		"light traffic":       {func(*scene) {}, light, asleep},
-		"with some work":      {func(s *scene) { s.work = 20 * ms }, light, asleep - 20*ms},
+		"light traffic":       {func(*scene) {}, 100 * ms, asleep},
+		"with some work":      {func(s *scene) { s.work = 20 * ms }, 100 * ms, asleep - 20*ms},
 		"with much work":      {func(s *scene) { s.work = 45 * ms }, 100 * ms, 0},
-		"with a timer":        {func(s *scene) { s.timer = 40 * ms }, light, 40*ms - roundTrip},
+		"with a timer":        {func(s *scene) { s.timer = 40 * ms }, 100 * ms, 40*ms - roundTrip},
 		"with a prompt task":  {func(s *scene) { s.task.IsPrompt = true }, 100 * ms, 0},
-		"with a caller":       {func(s *scene) { s.worker.HasCaller = true }, light, 0},
+		"with a caller":       {func(s *scene) { s.worker.HasCaller = true }, 100 * ms, 0},
 		"with a watcher":      {func(s *scene) { s.task.IsWatched = true }, 100 * ms, 0},
-		"with large batches":  {func(s *scene) { s.worker.HasLargeBatches = true }, light, 0},
-		"with records to get": {func(s *scene) { s.task.WaitsFor = engine.Unfetched }, light, 0},
+		"with large batches":  {func(s *scene) { s.worker.HasLargeBatches = true }, 100 * ms, 0},
+		"with records to get": {func(s *scene) { s.task.WaitsFor = engine.Unfetched }, 100 * ms, 0},
 		"in a pause":          {func(s *scene) { s.worker.IsResting = true }, 100 * ms, 0},
 		"at-least-once":       {func(s *scene) { s.config.IsExactlyOnce = false }, 100 * ms, 0},
 		"the user's interval": {func(s *scene) { s.config.Adapts = false }, 100 * ms, 0},
 		"heavy traffic":       {func(s *scene) { s.taken, s.arriving = 5000, 5000 }, 100 * ms, 0},
 		"many prompt tasks":   {func(s *scene) { s.task.IsPrompt, s.tasks = true, 80 }, 100 * ms, 8 * ms},
 
+		"behind a repartition topic": {func(s *scene) { s.task.ReadsRepartition = true },
+			100*ms - commitTime/2, asleep - commitTime/2},
+		"heavy traffic behind a repartition topic": {func(s *scene) {
+			s.task.ReadsRepartition, s.taken, s.arriving = true, 5000, 5000
+		}, 100 * ms, 0},
+
 		"a long MaxIdle": {func(s *scene) {
 			s.config.MaxIdle, s.task.MayWaitForMaxIdle = 2*time.Second, true
-		}, light, asleep},
+		}, 100 * ms, asleep},
 		"a short MaxIdle": {func(s *scene) {
 			s.config.MaxIdle, s.task.MayWaitForMaxIdle = 200*ms, true
-		}, light, 20 * ms},
-		"a short MaxIdle that no task waits for": {func(s *scene) { s.config.MaxIdle = 200 * ms }, light, asleep},
+		}, 100 * ms, 20 * ms},
+		"a short MaxIdle that no task waits for": {func(s *scene) { s.config.MaxIdle = 200 * ms }, 100 * ms, asleep},
 
 		"a backlog":                     {backlog, extended, 0},
 		"a backlog with a watcher":      {func(s *scene) { backlog(s); s.task.IsWatched = true }, 100 * ms, 0},
@@ -216,7 +221,7 @@ func TestWhatEndsASleepAlsoLetsSurveysGo(t *testing.T) {
 		happen func(*scene)
 		hold   time.Duration
 	}{
-		"nothing":       {func(*scene) {}, 90*ms - commitTime + roundTrip/4},
+		"nothing":       {func(*scene) {}, 90*ms + roundTrip/4},
 		"a new timer":   {func(s *scene) { s.timer = 40 * ms }, 30*ms + roundTrip/4},
 		"a caller":      {func(s *scene) { s.pacer.Called(s.worker.Now) }, 0},
 		"large batches": {func(s *scene) { s.worker.HasLargeBatches = true }, 0},

@@ -49,6 +49,7 @@ func (p pacedTasks) At(i int) pace.Task {
 		Sub: t.sub.ID, Backlog: &t.backlog, Lag: t.lag(), IsReady: wait.Until <= now, WaitsFor: wait.Reason,
 		HasUncommitted: t.HasUncommitted(), IsWatched: len(t.watchers.keys) > 0,
 		IsPrompt: t.isPrompt, MayWaitForMaxIdle: t.mayWaitForMaxIdle(),
+		ReadsRepartition: slices.ContainsFunc(t.sub.Inputs, func(in *graph.Input) bool { return in.Repartition }),
 	}
 }
 

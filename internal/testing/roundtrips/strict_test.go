@@ -44,8 +44,8 @@ func processEvents(b *topology.Builder) {
 	b.Stream(events).Process("one", func() sendsOne { return sendsOne{} }).To(totals)
 }
 
-// The former figures are those of a worker that fetches each record at once. Those of "wide windows, 10"
-// are of a count that does not wait for order, and so commits each record apart.
+// The former figures are those of a worker that fetches each record at once. Those of the windows
+// are of a worker that shortens its interval behind a repartition topic: see pace.Pacer.PlanWakeUp.
 func TestNewStrictNeedsFewRequests(t *testing.T) {
 	busy := []string{"rows"}
 	for name, want := range map[string]struct {
@@ -57,12 +57,12 @@ func TestNewStrictNeedsFewRequests(t *testing.T) {
 	}{
 		"join, busy":         {service{1000, 2, false, joinRows}, busy, 190, 108 * ms, 15},
 		"join, quiet":        {service{1000, 2, false, joinRows}, nil, 200, 2110 * ms, 15},
-		"windows, 10":        {service{10, 2, false, countWindowsAfterHop}, nil, 140, 942 * ms, 12},
-		"windows, 100":       {service{100, 2, false, countWindowsAfterHop}, nil, 170, 320 * ms, 15},
-		"windows, 1000":      {service{1000, 2, false, countWindowsAfterHop}, nil, 270, 249 * ms, 15},
+		"windows, 10":        {service{10, 2, false, countWindowsAfterHop}, nil, 140, 200 * ms, 14},
+		"windows, 100":       {service{100, 2, false, countWindowsAfterHop}, nil, 170, 210 * ms, 17},
+		"windows, 1000":      {service{1000, 2, false, countWindowsAfterHop}, nil, 270, 210 * ms, 17},
 		"wide windows, 10":   {service{10, 8, true, countWindowsAfterHop}, nil, 450, 100 * ms, 20},
-		"wide windows, 100":  {service{100, 8, true, countWindowsAfterHop}, nil, 750, 544 * ms, 55},
-		"wide windows, 1000": {service{1000, 8, true, countWindowsAfterHop}, nil, 1350, 288 * ms, 56},
+		"wide windows, 100":  {service{100, 8, true, countWindowsAfterHop}, nil, 750, 190 * ms, 65},
+		"wide windows, 1000": {service{1000, 8, true, countWindowsAfterHop}, nil, 1350, 190 * ms, 65},
 		"processor":          {service{1000, 2, false, processEvents}, nil, 160, 105 * ms, 15},
 		"global table":       {service{1000, 2, false, joinGlobalRows}, nil, 160, 105 * ms, 15},
 	} {
