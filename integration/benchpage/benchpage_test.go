@@ -71,10 +71,10 @@ func TestARunMeasuresOnlyTheMissingParts(t *testing.T) {
 func TestWrongResultsFailTheirPart(t *testing.T) {
 	f := figures{}
 	for _, err := range []error{
-		f.addBench(&bench.Report{Results: []bench.Result{{Wrong: "a key is lost"}}}),
+		f.addBench("bench/", &bench.Report{Results: []bench.Result{{Wrong: "a key is lost"}}}),
 		f.addNexmark(&nexmark.Report{Rows: []nexmark.Row{{Kolk: nexmark.Figure{Wrong: nexmark.ErrWrong}}}}),
 		f.addNexmark(&nexmark.Report{Rows: []nexmark.Row{{Flink: &nexmark.Figure{Wrong: nexmark.ErrWrong}}}}),
-		f.addPrices([]history.Priced{{Contender: bench.Kolk, IsStrict: true, Orders: 2, Right: 1, Missing: 1}}),
+		f.addPrices([]history.Priced{{Contender: bench.Kolk, Orders: 2, Right: 1, Missing: 1}}),
 		f.addScale("scale/", &scale.Report{Wrong: []string{"a turn"}}),
 		f.addHistory([]history.Result{{Contender: bench.Kolk, Different: 1}}),
 	} {

@@ -10,11 +10,9 @@ import (
 
 // The products of the parts. Kafka Streams is tuned for throughput in backlogs, and else for latency.
 var (
-	inBacklogs       = []string{bench.Kolk, bench.Streams, network.Streams1s}
-	strictInBacklogs = []string{bench.Kolk, network.KolkStrict, bench.Streams, network.Streams1s}
-	inCalls          = []string{bench.Kolk, bench.Streams, network.Streams10ms}
-	inTraffic        = []string{bench.Kolk, network.Kolk30ms, bench.Streams, network.Streams10ms}
-	strictInTraffic  = []string{network.KolkStrict, bench.Streams, network.Streams10ms}
+	inBacklogs = []string{bench.Kolk, bench.Streams, network.Streams1s}
+	inCalls    = []string{bench.Kolk, bench.Streams, network.Streams10ms}
+	inTraffic  = []string{bench.Kolk, network.Kolk30ms, bench.Streams, network.Streams10ms}
 )
 
 // network measures some cases of package network at one link.

@@ -123,8 +123,8 @@ func (r ratio) String() string {
 // InPlainWords names a ratio for README.md, whose reader has not seen the page's terms. The usual
 // worst ratio has a description, and any other has the label of its row on the page.
 func (r ratio) InPlainWords() string {
-	if r.Name == "network/join@2+10" && r.Measure == network.Median {
-		return "median latency of a join with a quiet table, where `NewStrict(2*time.Second)` waits for late rows"
+	if r.Name == "network/timed-join@2+10" && r.Measure == network.Median {
+		return "median latency of a join with a quiet table, where kolk waits 2 s for late rows"
 	}
 	return fmt.Sprintf("%s (%s)", r.Group, r.Label)
 }
@@ -217,6 +217,7 @@ func (p *page) Compare(group, label, name, measure string) string {
 var peerNames = map[string]string{
 	bench.Streams: "Kafka Streams", network.Streams1s: "tuned Kafka Streams",
 	network.Streams10ms: "Kafka Streams with 10 ms commits", flink: "Flink",
+	bench.StreamsVersioned: "Kafka Streams with a versioned table",
 }
 
 // Against is Beside for kolk with its defaults.
@@ -307,7 +308,7 @@ func (p *page) Headline(name, measure, variant string) string {
 		return number(median) + " " + unitOf(measure)
 	}
 	tuned := "not measured"
-	for _, product := range []string{network.Streams1s, network.Streams10ms} {
+	for _, product := range []string{network.Streams1s, network.Streams10ms, bench.StreamsVersioned} {
 		if len(p.figures[key(name, measure, product)]) > 0 {
 			tuned = withUnit(product)
 		}

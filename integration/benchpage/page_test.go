@@ -4,6 +4,7 @@ package benchpage
 
 import (
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -26,11 +27,21 @@ const staleReadme = "head\n" + beginMark + "stale\n" + endMark + "\ntail\n"
 // whole returns all figures of a page, from what the drivers report. kolk costs half as much.
 func whole(t *testing.T) figures {
 	f := figures{}
-	for product, v := range map[string]float64{bench.Kolk: 2, bench.Streams: 4} {
-		for _, s := range strings.Fields("count count-cached window join ssjoin") {
-			ok(t, f.addBench(&bench.Report{Results: []bench.Result{
-				{Contender: product, Scenario: s, Records: 500_000, CPU: v, WallS: v, PeakRSS: v, OtherCPU: 0.25}}}))
+	for product, v := range map[string]float64{bench.Kolk: 2, bench.Streams: 4, bench.StreamsVersioned: 4,
+		bench.KolkInLogOrder: 1, bench.KolkUnordered: 1} {
+		for _, s := range strings.Fields("count count-cached window join ssjoin hop timed-sum timed-join timed-process") {
+			if product == bench.StreamsVersioned && s != bench.TimedJoin {
+				continue
+			}
+			r := bench.Result{Contender: product, Scenario: s, Records: 500_000, CPU: v, WallS: v, PeakRSS: v, OtherCPU: v / 8}
+			if product == bench.Streams {
+				r.WrongRows = 77
+			}
+			report := &bench.Report{Results: []bench.Result{r}}
+			ok(t, errors.Join(f.addBench("bench/", report), f.addBench("opt-out/", report)))
 		}
+	}
+	for product, v := range map[string]float64{bench.Kolk: 2, bench.Streams: 4} {
 		for _, s := range strings.Fields("restore updates latency zipf window join dedup tasks tasks/rest tasks/trickle") {
 			ok(t, f.addScale("scale/", &scale.Report{Samples: []scale.Sample{{Trial: s, Product: product, Figures: scale.Figures{
 				rate: 4000 / v, "CPU µs/record": v, "peak anon MiB": v, "read kB/record": v, "p50 ms": v, "p99 ms": v,
@@ -54,13 +65,11 @@ func whole(t *testing.T) figures {
 	ok(t, f.addHistory([]history.Result{{Contender: bench.Kolk, Orders: 9, Counted: 9, Windows: 3},
 		{Contender: bench.Streams, Orders: 9, Counted: 5, Late: 4, Windows: 3, Different: 2}}))
 	ok(t, f.addBuilds("program functions CPU seconds  runs\nshop  4057  10.60  10.60\nnotopology  1029  4.60  4.60\nratio 2.30"))
-	ok(t, f.addPrices([]history.Priced{{Contender: bench.Kolk, IsStrict: true, Orders: 9, Right: 9},
-		{Contender: bench.Kolk, Orders: 9, Right: 6, Wrong: 3}, {Contender: bench.Streams, Orders: 9, Wrong: 8, Missing: 1}}))
+	ok(t, f.addPrices([]history.Priced{{Contender: bench.Kolk, Orders: 9, Right: 9},
+		{Contender: bench.KolkUnordered, Orders: 9, Right: 6, Wrong: 3}, {Contender: bench.Streams, Orders: 9, Wrong: 8, Missing: 1}}))
 	for _, scenario := range []string{"article-count", "article-price"} {
-		for _, figure := range []string{"CPU µs for an order", "peak MiB", "CPU ms a second", "median delay, ms",
-			"99th percentile, ms"} {
-			f.addCosts([]history.Cost{{Scenario: scenario, Figure: figure, New: []float64{2}, Strict: []float64{30}}})
-		}
+		f.addCosts([]history.Cost{{Scenario: scenario, Figure: "CPU µs for an order", Unordered: []float64{2},
+			Default: []float64{30}}})
 	}
 	for trial, s := range map[string]float64{"restore": 50, "peer": 20, "peer/plain copy": 21} {
 		ok(t, f.addScale("copy/", &scale.Report{Samples: []scale.Sample{
@@ -79,7 +88,7 @@ func callsOutput(call, product string, v float64) string {
 
 func networkReport() (r network.Report) {
 	for product, v := range map[string]float64{bench.Kolk: 2, bench.Streams: 4, network.Streams1s: 4,
-		network.Streams10ms: 4, network.KolkStrict: 2, network.Kolk30ms: 2, network.NoProduct: 7} {
+		network.Streams10ms: 4, bench.StreamsVersioned: 4, network.Kolk30ms: 2, network.NoProduct: 7} {
 		add := func(link, name string, values map[string]float64) {
 			for measure, value := range values {
 				r.Figures = append(r.Figures,
@@ -91,8 +100,7 @@ func networkReport() (r network.Report) {
 		add("2+100", network.Count, backlog)
 		add("2+10", network.Windows, backlog)
 		add("2+10", network.Windows, map[string]float64{network.WrongWindows: v/2 - 1, network.InputRate: 5000 / v})
-		for _, name := range []string{network.Call0, network.Call3, network.Live, network.Hop, network.HopWindow,
-			network.Join} {
+		for _, name := range []string{network.Call0, network.Call3, network.Live, network.HopWindow, network.TimedJoin} {
 			add("2+10", name, map[string]float64{network.Median: 10 * v, network.P99: 20 * v, network.Requests: 50 * v,
 				network.ClientShare: 3 * v, network.BrokerShare: 4 * v, network.InputShare: v})
 		}
@@ -153,7 +161,7 @@ func TestPagesShowTheFiguresAndTheWorstRatio(t *testing.T) {
 func TestReadmeHasTheWorstResultInItsUnit(t *testing.T) {
 	for want, k := range map[string]string{
 		"hops) | 90 % of a core | 4 % of a core | 4 % of a core |": key("calls/brokers=1/rate=100/hops=3", "broker-CPU-%", bench.Kolk),
-		"late rows | 90 ms | 40 ms | 40 ms |":                      key("network/join@2+10", network.Median, network.KolkStrict),
+		"late rows | 90 ms | 40 ms | 40 ms |":                      key("network/timed-join@2+10", network.Median, bench.Kolk),
 		"| 90 s | 4 s |":                                           key("pause/standbys=1", takeover.Figures[0], bench.Kolk),
 		"| 90 s per million | 8 s per million |":                   key("bench/join", "CPU s/M", bench.Kolk),
 	} {
@@ -171,8 +179,8 @@ func TestPageHasTheHeadlineRatiosInWords(t *testing.T) {
 	f[key("bench/count", "CPU s/M", bench.Kolk)] = []float64{2}
 	o := measured(t, f)
 	ok(t, Render(o))
-	has(t, read(t, o.Root, pageFile), "0.25 to 0.50 of the CPU time of Kafka Streams with small state",
-		"0.50 to 0.50 with large state", "0.50 of the CPU time of Flink")
+	has(t, read(t, o.Root, pageFile), "0.25 to 0.50 of the CPU time of Kafka Streams, and 0.50 to 0.50 of its memory",
+		"large state**, kolk needs 0.50 to 0.50", "0.50 of the CPU time of Flink")
 }
 
 func TestNetworkRatiosHaveTheirRangeAndBothCommitIntervals(t *testing.T) {
@@ -185,38 +193,38 @@ func TestNetworkRatiosHaveTheirRangeAndBothCommitIntervals(t *testing.T) {
 	has(t, read(t, o.Root, pageFile), "0 for kolk, 1 for Kafka Streams", "at most 25 % of a core during",
 		"| 4,000 (2,000 to 5,000) | 1,000 | 0.25 (0.20 to 0.50) | 1,600 (1,000 to 3,000) | 0.40 (0.20 to 1.50) | 0.10 |")
 	has(t, read(t, o.Root, pageFile), "request** takes 0.50 times", "topics, the ratio is 0.75 (0.50 to 1.10)",
-		"a backlog takes 0.80 (0.50 to 1.50) of the time of a tuned")
+		"counted in 0.40 (0.20 to 1.50) of the time of a tuned")
 	has(t, read(t, o.Root, chartFile), "Beside tuned Kafka Streams")
 }
 
 func TestPageShowsLightTrafficAndShortCommits(t *testing.T) {
 	f := whole(t)
-	f[key("network/hop-window@2+10", network.Requests, network.KolkStrict)] = []float64{190}
-	f[key("network/hop@2+10", network.Median, network.Kolk30ms)] = []float64{10}
+	f[key("network/hop-window@2+10", network.Requests, bench.Kolk)] = []float64{190}
+	f[key("network/hop-window@2+10", network.Median, network.Kolk30ms)] = []float64{10}
 	f[key("network/call-3@2+10", network.Median, network.Streams10ms)] = []float64{25}
 	f[key("calls/brokers=1/rate=1000/hops=3", "broker-CPU-%", network.Streams10ms)] = []float64{10}
 	o := measured(t, f)
 	ok(t, Render(o))
 	has(t, read(t, o.Root, pageFile),
-		"|\n| count of 1,000 records/s: requests to the broker a second | 100 | 200 | 0.50 |\n|",
-		"|\n| hop at 100 records/s: client's CPU, % of a core | 6 | 12 | 0.50 |\n|",
-		"|\n| hop at 100 records/s: broker's CPU beyond the input, % | 8 | 16 | 0.50 |\n|",
-		"|\n| windowed count: requests to the broker a second | 190 | 200 | 0.95 | 200 | 0.95 |\n|",
-		"|\n| hop at 100 records/s: median latency, ms | 10 | 40 | 0.25 | 40 | 0.25 |\n|", "they take 7 % of a core",
+		"|\n| count: requests to the broker a second | 100 | 200 | 0.50 |\n|",
+		"|\n| windowed count: client's CPU, % of a core | 6 | 12 | 0.50 |\n|",
+		"|\n| windowed count: broker's CPU beyond the input, % | 8 | 16 | 0.50 |\n|",
+		"|\n| windowed count: requests to the broker a second | 190 | 200 | 0.95 |\n|",
+		"|\n| windowed count: median latency, ms | 10 | 40 | 0.25 |\n|", "they take 7 % of a core",
 		"|\n| 3 hops: median latency, ms | 20 | 40 | 0.50 | 25 | 0.80 |\n|", "these ratios are 0.50 and 0.80.",
 		"|\n| 1,000 requests/s, 3 hops: broker's CPU, % | 2 | 4 | 0.50 | 10 | 0.20 |\n\n")
 	has(t, read(t, o.Root, chartFile), "Beside Kafka Streams with 10 ms commits", "Light traffic: requests")
 }
 
-func TestPageShowsNewStrictAndRecovery(t *testing.T) {
+func TestPageShowsOrderAndRecovery(t *testing.T) {
 	o := measured(t, whole(t))
 	ok(t, Render(o))
 	has(t, read(t, o.Root, pageFile),
-		"`NewStrict` | 9 | 0 | 0 |\n| kolk with `NewUnordered` | 6 | 3 | 0 |\n| Kafka Streams | 0 | 8 | 1 |",
-		"|\n| join, live: median delay, ms | 30 | 2 | 15.00 |\n|", "The worst ratio is 0.50",
+		"| kolk | 9 | 0 | 0 |\n| kolk with `NewUnordered` | 6 | 3 | 0 |\n| Kafka Streams | 0 | 8 | 1 |",
+		"|\n| count with a TTL | 30 | 2 | 15.00 |\n|", "The worst ratio is 0.50",
 		"at once | 0.75 |", "takes over | 0.25 |", "are warm | 20 |", "same run | 50 |", "at a time | 21 |",
-		"| restore from the changelog, s | 2 | 4 |", "| count, backlog: peak MiB | 30 | 2 |")
-	has(t, read(t, o.Root, pageFile), "9 get the price", "a race: 6 were right with kolk, and 0 with Kafka",
+		"| restore from the changelog, s | 2 | 4 |", "| count in a processor | `InLogOrder` | 4 | 2 | 2.00 |")
+	has(t, read(t, o.Root, pageFile), "0 have a wrong row with kolk, 0 with the versioned table,\nand 77 with the default join",
 		"5,000 MiB of state from a peer in 20 s", "changelog in 50 s", "0.25 s with a standby, and for 0.75 s")
 }
 

@@ -27,12 +27,17 @@ const flink = "flink"
 // both has kolk first, so that a cold broker never counts against the peer.
 var both = []string{bench.Kolk, bench.Streams}
 
-var onlyKolk = []string{bench.Kolk}
+var (
+	onlyKolk = []string{bench.Kolk}
+	// inJoins also has the Kafka Streams that joins by event time.
+	inJoins = []string{bench.Kolk, bench.Streams, bench.StreamsVersioned}
+	optOuts = []string{bench.Kolk, bench.KolkInLogOrder, bench.KolkUnordered}
+)
 
 // sizes are kept with the results, so that the page states what was measured.
 type sizes struct {
 	Records, Keys, BenchRuns int
-	WindowRuns               int // of the scenarios whose peak memory differs most from run to run
+	TimedRecords             int
 	Events, NexmarkRuns      int
 	Rows, Seconds, StateRuns int
 	Tasks, TaskRuns          int
@@ -47,18 +52,18 @@ type sizes struct {
 // sizes spends the time on long runs and not on repetitions.
 func (o Options) sizes() sizes {
 	if o.IsTiny {
-		return sizes{Records: 20_000, Keys: 1000, BenchRuns: 1, WindowRuns: 1, Events: 20_000, NexmarkRuns: 1,
+		return sizes{Records: 20_000, Keys: 1000, BenchRuns: 1, TimedRecords: 20_000, Events: 20_000, NexmarkRuns: 1,
 			Rows: 2000, Seconds: 1, StateRuns: 1, Tasks: 4, TaskRuns: 1, CallSeconds: 1, PauseKeys: 1000, Rounds: 1,
 			Orders: 20_000, CostRuns: 1, Builds: 1, NetworkSeconds: 1, NetworkRuns: 1}
 	}
 	return sizes{
-		Records: 5_000_000, Keys: 100_000, BenchRuns: 1, WindowRuns: 3,
+		Records: 5_000_000, Keys: 100_000, BenchRuns: 3, TimedRecords: 2_000_000,
 		Events: 1_000_000, NexmarkRuns: 1,
 		Rows: 12_000_000, Seconds: 20, StateRuns: 1,
 		Tasks: 512, TaskRuns: 1,
 		PauseKeys: 3_000_000, Rounds: 3,
 		CallSeconds: 10, Orders: 1_000_000, CostRuns: 9, Builds: 3,
-		NetworkSeconds: 15, NetworkRuns: 3,
+		NetworkSeconds: 12, NetworkRuns: 3,
 	}
 }
 
@@ -86,14 +91,17 @@ func (o Options) parts() []part {
 		{"state-window-dedup", o.scale(s.StateRuns, "window", "dedup")},
 		{"state-join", o.scale(s.StateRuns, "join")},
 		{"peer", o.peerCopy},
-		{"network-strict", o.network("2+10", s.NetworkRuns, strictInTraffic, network.HopWindow, network.Join)},
-		{"network-count", o.network("2+10", s.NetworkRuns, strictInBacklogs, network.Count)},
+		{"network-joins", o.network("2+10", s.NetworkRuns, inJoins, network.TimedJoin)},
+		{"network-count", o.network("2+10", s.NetworkRuns, inBacklogs, network.Count)},
 		{"network-windows", o.network("2+10", s.NetworkRuns, inBacklogs, network.Windows)},
 		{"network-calls", o.network("2+10", s.NetworkRuns, inCalls, network.Call0, network.Call3)},
-		{"network-light", o.network("2+10", s.NetworkRuns, inTraffic, network.Live, network.Hop)},
+		{"network-light", o.network("2+10", s.NetworkRuns, inTraffic, network.Live, network.HopWindow)},
 		{"network-slow", o.network("2+100", 1, inBacklogs, network.Count)},
-		{"bench-keys", o.bench(s.BenchRuns, bench.Count, bench.CountCached, bench.Join)},
-		{"bench-windows", o.bench(s.WindowRuns, bench.Window, bench.StreamJoin)},
+		{"bench-keys", o.bench(both, s.Records, s.BenchRuns, bench.Count, bench.CountCached, bench.Join)},
+		{"bench-windows", o.bench(both, s.Records, s.BenchRuns, bench.Window, bench.StreamJoin)},
+		{"bench-timed", o.bench(inJoins, s.TimedRecords, s.BenchRuns, bench.TimedSum, bench.TimedJoin)},
+		{"bench-opt-outs", o.bench(optOuts, s.TimedRecords, s.CostRuns, bench.TimedSum, bench.TimedJoin,
+			bench.TimedProcess, bench.Hop)},
 		{"nexmark-1", o.nexmark(thirds[0])},
 		{"nexmark-2", o.nexmark(thirds[1])},
 		{"nexmark-3", o.nexmark(thirds[2])},
@@ -105,7 +113,7 @@ func (o Options) parts() []part {
 		{"kills", o.kills},
 		{"history", o.history},
 		{"prices", o.prices},
-		{"strict-cost", o.strictCosts},
+		{"order-cost", o.orderCosts},
 		{"buildtime", o.buildTime},
 	}
 }
@@ -117,29 +125,35 @@ func wrong(runs []string) error {
 	return fmt.Errorf("wrong results: %s", strings.Join(runs, "; "))
 }
 
-func (o Options) bench(runs int, scenarios ...string) driver {
+func (o Options) bench(contenders []string, records, runs int, scenarios ...string) driver {
 	return func(ctx context.Context, f figures) error {
 		s := o.sizes()
 		// Brokers refuse records of the future.
-		base := time.Now().Add(-time.Hour - time.Duration(s.Records)*time.Millisecond).Truncate(time.Hour).UTC()
-		report, err := bench.Run(ctx, bench.Options{Contenders: both, Scenarios: scenarios, Runs: runs,
+		base := time.Now().Add(-time.Hour - time.Duration(records)*time.Millisecond).Truncate(time.Hour).UTC()
+		report, err := bench.Run(ctx, bench.Options{Contenders: contenders, Scenarios: scenarios, Runs: runs,
 			Guarantees: []string{contract.ExactlyOnce}, Threads: 2, Nodes: 1, Progress: o.Progress,
-			Input: bench.Input{Records: s.Records, Keys: s.Keys, Dist: bench.Uniform, Seed: 1, Partitions: 4,
+			Input: bench.Input{Records: records, Keys: s.Keys, Dist: bench.Uniform, Seed: 1, Partitions: 4,
 				Step: time.Millisecond, Base: base}})
 		if err != nil {
 			return err
 		}
-		return f.addBench(report)
+		if slices.Equal(contenders, optOuts) { // these scenarios are also measured beside Kafka Streams
+			return f.addBench("opt-out/", report)
+		}
+		return f.addBench("bench/", report)
 	}
 }
 
-func (f figures) addBench(report *bench.Report) error {
+func (f figures) addBench(prefix string, report *bench.Report) error {
 	for _, r := range report.Results {
-		name, n := "bench/"+r.Scenario, float64(r.Records)
+		name, n := prefix+r.Scenario, float64(r.Records)
 		f.add(name, "CPU s/M", r.Contender, r.CPU*1e6/n)
 		f.add(name, rate, r.Contender, n/r.WallS)
 		f.add(name, "peak MiB", r.Contender, r.PeakRSS)
 		f.add(name, "other CPU %", r.Contender, 100*r.OtherCPU/r.WallS)
+		if r.Scenario == bench.TimedJoin {
+			f.add(name, "wrong rows", r.Contender, float64(r.WrongRows))
+		}
 	}
 	return wrong(report.Wrong())
 }
