@@ -351,7 +351,8 @@ func BenchmarkJSONDecode(b *testing.B) {
 	ctx, _ := copying(b.Context())
 	bare := serde.Func(nil, func(src []byte) (v order, err error) { err = json.Unmarshal(src, &v); return v, err })
 	for record, text := range map[string]string{"clean": clean, "more": `{"channel":"web","version":3,` + clean[1:],
-		"tiny": `{"Cents":5}`, "upper": strings.ToUpper(clean), "wrapped": wrapped(clean)} {
+		"tiny": `{"Cents":5}`, "upper": strings.ToUpper(clean), "wrapped": wrapped(clean),
+		"float": strings.Replace(clean, "1999", "1999.0", 1)} {
 		source, _ := serde.Bind(b.Context(), serde.JSON[order](), userValues)
 		copied, _ := serde.Bind(ctx, serde.JSON[order](), userValues)
 		for name, s := range map[string]serde.Serde[order]{"bare": bare, "store": serde.JSON[order](), "source": source, "copied": copied} {

@@ -60,10 +60,11 @@ type sliceHeader struct {
 }
 
 var (
-	timeType   = reflect.TypeFor[time.Time]()
-	zeroerType = reflect.TypeFor[interface{ IsZero() bool }]()
-	streamers  = []reflect.Type{reflect.TypeFor[json.MarshalerTo](), reflect.TypeFor[json.UnmarshalerFrom]()}
-	marshalers = append([]reflect.Type{
+	timeType     = reflect.TypeFor[time.Time]()
+	durationType = reflect.TypeFor[time.Duration]()
+	zeroerType   = reflect.TypeFor[interface{ IsZero() bool }]()
+	streamers    = []reflect.Type{reflect.TypeFor[json.MarshalerTo](), reflect.TypeFor[json.UnmarshalerFrom]()}
+	marshalers   = append([]reflect.Type{
 		reflect.TypeFor[json.Marshaler](), reflect.TypeFor[json.Unmarshaler](), reflect.TypeFor[encoding.TextAppender](),
 		reflect.TypeFor[encoding.TextMarshaler](), reflect.TypeFor[encoding.TextUnmarshaler](),
 	}, streamers...)

@@ -26,7 +26,11 @@ func (d *decoder) value(n *node, v unsafe.Pointer, i int) int {
 		}
 		return d.word(i, "false")
 	case kindInt, kindUint:
-		return d.integer(n, v, i)
+		end := d.integer(n, v, i)
+		if d.peek(end) == '.' {
+			return d.zeroFraction(n, i, end)
+		}
+		return end
 	case kindFloat:
 		return d.float(n, v, i)
 	case kindString:
@@ -111,6 +115,19 @@ func (d *decoder) integer(n *node, v unsafe.Pointer, i int) int {
 		*(*uint8)(v) = uint8(x)
 	}
 	return i
+}
+
+// zeroFraction reads the point and the zeros after an integer that begins at start.
+func (d *decoder) zeroFraction(n *node, start, point int) int {
+	const exactDigits = 15 // 2^53 has 16
+	if !d.mode.takesWholeFloats || n.typ == durationType || point-start > exactDigits || d.peek(point+1) != '0' {
+		return declined
+	}
+	end := point + 1
+	for d.peek(end) == '0' {
+		end++
+	}
+	return end
 }
 
 func (d *decoder) float(n *node, v unsafe.Pointer, i int) int {

@@ -63,7 +63,7 @@ type Mode struct {
 	opts    json.Options
 	isKnown bool // the plan implements all options
 
-	folds, keepsDelimiters, rejectsUnknown bool
+	folds, keepsDelimiters, rejectsUnknown, takesWholeFloats bool
 }
 
 // NewMode returns the Mode of some options. Only Defaults and options about names are fast.
@@ -76,6 +76,14 @@ func NewMode(opts json.Options) *Mode {
 		json.RejectUnknownMembers(false))
 	m.isKnown = reflect.DeepEqual(json.JoinOptions(opts, names), json.JoinOptions(Defaults, names))
 	return m
+}
+
+// WithWholeFloats returns a Mode in which the plan reads 250.0 as an integer, unless that is a
+// duration or has more than 15 digits. json/v2 refuses such a number, so the caller must be able to
+// repair a text that the plan declines.
+func (m Mode) WithWholeFloats() *Mode {
+	m.takesWholeFloats = true
+	return &m
 }
 
 // Plan encodes and decodes the values of one Go type. Many goroutines may use it.

@@ -60,6 +60,7 @@ type Reader struct {
 	plan    *jsonplan.Plan
 	strict  *jsonplan.Mode
 	folding *jsonplan.Mode // nil if the decoder's own matching in any case would differ from a repair
+	floats  *jsonplan.Mode // folding, with 250.0 as an integer
 	exact   *jsonplan.Mode // refuses unknown members
 	zero    string         // the memory of the zero value; empty unless the type is a struct
 	names   *nameIndex
@@ -104,6 +105,9 @@ func NewReader(t reflect.Type, topic *usertopic.Topic, repairs *usertopic.Repair
 			r.folding, r.foldsHidden = jsonplan.NewMode(folding), true
 		}
 	}
+	if r.folding != nil {
+		r.floats = r.folding.WithWholeFloats()
+	}
 	if len(r.nodes[0].Members) > 0 {
 		r.zero = string(make([]byte, r.nodes[0].Go.Size()))
 	}
@@ -116,7 +120,10 @@ func NewReader(t reflect.Type, topic *usertopic.Topic, repairs *usertopic.Repair
 // Decode decodes src into the zero value that out points to.
 func (r *Reader) Decode(src []byte, out any) error {
 	r.checkPlaceholder(src)
-	v, opts, isDone := reflect.ValueOf(out), r.folding, false
+	v, opts, isDone := reflect.ValueOf(out), r.floats, false
+	if r.repairs.IsWantedIfRefused() { // only a repair gives a text without the floats
+		opts = r.folding
+	}
 	if opts == nil || r.repairs.IsWanted() || r.foldsHidden && mayHaveHidden(src) {
 		if r.isExact.Load() {
 			if r.plan.Decode(src, v.UnsafePointer(), r.exact) == nil {

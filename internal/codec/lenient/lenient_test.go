@@ -80,3 +80,33 @@ func TestPlansChangeNoValueErrorRepairOrNotice(t *testing.T) {
 		}
 	}
 }
+
+func TestPlansReadWholeFloatsAsRepairsDo(t *testing.T) {
+	type numbers struct {
+		Large int64
+		Small int8
+		Count *uint16
+		Took  time.Duration
+		ByID  map[int]int
+	}
+	read := func(text string, opts json.Options) string {
+		var v numbers
+		err := NewReader(reflect.TypeOf(v), usertopic.New(t.Context(), "in", false), nil, opts).Decode([]byte(text), &v)
+		if err != nil {
+			return err.Error()
+		}
+		written, _ := json.Marshal(v, Defaults)
+		return string(written)
+	}
+	for number := range strings.FieldsSeq(`1.0 -1.000 0.0 -0.0 1. 1.05 1.0.0 1.0e2 1.0e-1 01.0 .0 -.0 127.0 128.0 -128.0
+		65536.0 999999999999999.0 9007199254740991.0 9007199254740992.0 -9007199254740992.0`) {
+		for _, form := range []string{
+			`{"large":%s}`, `{"Small":%s }`, `{"count":%s}`, `{"Took":%s}`, `{"by_id":{"1":%s}}`, `{"ByID":{"%s":1}}`,
+		} {
+			text := fmt.Sprintf(form, number)
+			if got, want := read(text, nil), read(text, jsontext.AllowInvalidUTF8(false)); got != want {
+				t.Errorf("%s: got %s, want %s", text, got, want)
+			}
+		}
+	}
+}

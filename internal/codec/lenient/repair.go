@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"unicode/utf8"
+	"unsafe"
 
 	"github.com/kolkstreams/kolk/internal/codec/fold"
 	"github.com/kolkstreams/kolk/internal/codec/shape"
@@ -29,6 +31,7 @@ type repair struct {
 	text    []byte
 	scalars bool // numbers and times are rewritten
 	edits   []edit
+	names   []byte // has the texts of the edits that rename
 	depth   int
 
 	schema, payload jsontext.Value // of Connect's wrapper, if the text was taken out of it
@@ -127,6 +130,7 @@ func WrapsNull(text []byte) bool {
 // cursor reads a text from an offset on.
 type cursor struct {
 	jsontext.Decoder
+	in     bytes.Buffer
 	base   int
 	failed bool
 }
@@ -153,7 +157,8 @@ func (p *repair) walk(at int, n *shape.Node) {
 		return
 	}
 	c := cursors.Get().(*cursor)
-	c.Reset(bytes.NewBuffer(p.text[at:]), lax)
+	c.in = *bytes.NewBuffer(p.text[at:])
+	c.Reset(&c.in, lax)
 	c.base, c.failed = at, false
 	p.depth++
 	p.value(c, n)
@@ -173,11 +178,20 @@ func (p *repair) value(c *cursor, n *shape.Node) {
 		}
 		c.bracket()
 	default:
-		if start, end := c.next(); p.scalars && !c.failed {
-			if text := scalar(n, p.text[start:end]); text != nil {
-				p.edits = append(p.edits, edit{start, end, text})
-			}
+		start, end := c.next()
+		if !c.failed {
+			p.scalar(start, end, n)
 		}
+	}
+}
+
+// scalar rewrites a number or a time.
+func (p *repair) scalar(start, end int, n *shape.Node) {
+	if !p.scalars {
+		return
+	}
+	if text := scalar(n, p.text[start:end]); text != nil {
+		p.edits = append(p.edits, edit{start, end, text})
 	}
 }
 
@@ -192,21 +206,31 @@ func (p *repair) dropped(start, end int) {
 
 // member is a member of an object that has no field with exactly its name.
 type member struct {
-	name              string
-	start, end, value int // offsets of the name, and of the value
+	name            string
+	start, end      int // of the name
+	value, valueEnd int
+}
+
+// nameOf unquotes a name. The result may share the memory of the text.
+func nameOf(quoted []byte) string {
+	if len(quoted) > 2 && bytes.IndexByte(quoted, '\\') < 0 && utf8.Valid(quoted) {
+		return unsafe.String(&quoted[1], len(quoted)-2)
+	}
+	unquoted, _ := jsontext.AppendUnquote(nil, quoted)
+	return string(unquoted)
 }
 
 func (p *repair) object(c *cursor, n *shape.Node) {
+	// The fixed capacities keep these slices on the stack.
+	taken := slices.Grow(make([]string, 0, 16), len(n.Members))[:len(n.Members)] // by which name
 	var (
-		taken   = make([]string, len(n.Members)) // by which name
-		similar []member                         // they wait, because an exact name may follow
-		others  []string
+		similar = make([]member, 0, 16) // they wait, because an exact name may follow
+		others  = make([]string, 0, listed+1)
 		hasMark bool // of deletes
 	)
 	for c.bracket(); !c.failed && c.PeekKind() != '}'; {
 		start, end := c.next()
-		unquoted, _ := jsontext.AppendUnquote(make([]byte, 0, 64), p.text[start:end])
-		name := string(unquoted)
+		name := nameOf(p.text[start:end])
 		if i := slices.IndexFunc(n.Members, func(m shape.Member) bool { return m.Name == name }); i >= 0 {
 			taken[i], p.hasExact = name, true
 			p.value(c, &p.nodes[n.Members[i].Node])
@@ -216,8 +240,8 @@ func (p *repair) object(c *cursor, n *shape.Node) {
 			others = append(others, name)
 		}
 		if hasName(n, name) {
-			value, _ := c.next()
-			similar = append(similar, member{name, start, end, value})
+			value, valueEnd := c.next()
+			similar = append(similar, member{name, start, end, value, valueEnd})
 			continue
 		}
 		if n.Elem == 0 {
@@ -229,7 +253,12 @@ func (p *repair) object(c *cursor, n *shape.Node) {
 		return
 	}
 	for _, m := range similar {
-		p.walk(m.value, p.rename(n, m, taken))
+		to := p.rename(n, m, taken)
+		if first := p.text[m.value]; to == nil || first == '{' || first == '[' || p.depth > maxDepth {
+			p.walk(m.value, to)
+		} else {
+			p.scalar(m.value, m.valueEnd, to)
+		}
 	}
 	if hasMark && n == &p.nodes[0] && n.Elem == 0 && !slices.Contains(taken, deletedMember) {
 		p.missesDeletes = true
@@ -239,7 +268,7 @@ func (p *repair) object(c *cursor, n *shape.Node) {
 		slices.ContainsFunc(n.Members, func(m shape.Member) bool { return !m.Optional })
 	if p.problem == "" && isExpected && n.Elem == 0 && len(others) > 0 && slices.Max(taken) == "" {
 		p.problem = fmt.Sprintf("a JSON object has the members %s, and %v has %s: "+
-			"no name matches, so it is read as the zero value", list(others), n.Go, list(namesOf(n)))
+			"no name matches, so it is read as the zero value", list(slices.Clone(others)), n.Go, list(namesOf(n)))
 		p.remedy = "give the fields json tags with the names in the data; " +
 			"if the topic has several kinds of records, add a field that all of them have"
 	}
@@ -286,8 +315,9 @@ func (p *repair) rename(n *shape.Node, m member, taken []string) *shape.Node {
 	}
 	p.hasSuited = p.hasSuited || suits(&p.nodes[found.Node], jsontext.Value(p.text[m.value:]).Kind())
 	if !found.AnyCase {
-		name, _ := jsontext.AppendQuote(nil, found.Name)
-		p.edits = append(p.edits, edit{m.start, m.end, name})
+		at := len(p.names)
+		p.names, _ = jsontext.AppendQuote(p.names, found.Name)
+		p.edits = append(p.edits, edit{m.start, m.end, p.names[at:]})
 	}
 	return &p.nodes[found.Node]
 }

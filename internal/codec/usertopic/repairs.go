@@ -33,9 +33,15 @@ func RepairsOf(ctx context.Context) *Repairs {
 // IsWanted reports whether serdes must report all repairs. r may be nil.
 func (r *Repairs) IsWanted() bool { return r != nil && r.Wanted.Load() }
 
+// IsWantedIfRefused reports whether serdes must report the repairs of bytes that a strict serde
+// refuses. r may be nil.
+func (r *Repairs) IsWantedIfRefused() bool {
+	return r.IsWanted() || r != nil && r.WantedIfRefused.Load()
+}
+
 // Report says that from was decoded to the value that a strict serde finds in to.
 func (r *Repairs) Report(from, to []byte) {
-	if r.IsWanted() || r != nil && r.WantedIfRefused.Load() {
+	if r.IsWantedIfRefused() {
 		r.last.Store(&repair{from, to})
 	}
 }
