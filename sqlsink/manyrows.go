@@ -39,6 +39,9 @@ const (
 	maxArguments = 8192
 	// maxStatementBytes fits a max_allowed_packet of 1 MiB, even if every byte is escaped.
 	maxStatementBytes = 256 << 10
+	// maxUnrounded is the most rows that a statement takes whatever their number. With few keys, most
+	// statements end that early, and each that is saved is a round trip.
+	maxUnrounded = 16
 	// minJoined is the fewest records in a transaction of PostgreSQL that are worth actsRowByRow. That
 	// costs the server more than several rows do, and must be asked in each transaction.
 	minJoined = 16
@@ -121,7 +124,8 @@ func (b *batch) mayJoin() bool {
 }
 
 // gather returns the arguments of at least two rows, and the index of the record after them. The
-// number of rows is a power of two, because drivers prepare and keep each different statement.
+// number of rows is a power of two unless it is small, because drivers prepare and keep each
+// different statement.
 func (b *batch) gather(ctx context.Context, tx session) (args []any, end int, err error) {
 	u := b.upsert
 	var hash maphash.Hash
@@ -150,7 +154,10 @@ func (b *batch) gather(ctx context.Context, tx session) (args []any, end int, er
 	if len(ends) < 2 {
 		return nil, 0, nil
 	}
-	rows := 1 << (bits.Len(uint(len(ends))) - 1)
+	rows := len(ends)
+	if rows > maxUnrounded {
+		rows = 1 << (bits.Len(uint(rows)) - 1)
+	}
 	return args[:rows*len(u.columns)], ends[rows-1], nil
 }
 

@@ -50,7 +50,7 @@ func TestStatementEndsWhereItMust(t *testing.T) {
 	for name, c := range map[string][2]string{
 		"a repeated key and a delete": {"a=1 b=1 c=1 d=1 a=2 e=1 b f=1", "[4 2 1 1]"},
 		"one key":                     {"a=1 a=2 a=3", "[1 1 1]"},
-		"powers of two":               {"a= b= c= d= e= f= g=", "[4 2 1]"},
+		"powers of two":               {strings.Join(strings.Split("abcdefghijklmnopqrstuvw", ""), "= ") + "=", "[16 7]"},
 		"a failed record":             {"a= b= = c= d=", "[2 1 2]"},
 		"large rows":                  {"a" + large + " b" + large + " c" + large + " d" + large, "[2 2]"},
 	} {

@@ -31,8 +31,9 @@ type tableTypes struct {
 	session  mysqlSession
 	isInUTC  bool // the statements set the zone of the session
 
-	insert, remove string // the statements for one record
-	isLockRefused  bool
+	inserts       map[int]string // the statements so far, by their number of records
+	remove        string         // the statement for a tombstone
+	isLockRefused bool
 }
 
 // locksTable reports whether a transaction begins with LOCK TABLE.
@@ -145,12 +146,15 @@ func (t *tableTypes) useUTC(u *upsert) {
 }
 
 func (t *tableTypes) render(u *upsert) {
-	t.insert, t.remove = t.insertOf(u, 1), t.mark(u.renderDelete(t.dialect, t.compared))
+	t.inserts, t.remove = make(map[int]string), t.mark(u.renderDelete(t.dialect, t.compared))
 }
 
 // insertOf returns the statement for a number of records.
 func (t *tableTypes) insertOf(u *upsert, records int) string {
-	return t.mark(u.renderInsert(t.dialect, records, t.compared))
+	if t.inserts[records] == "" {
+		t.inserts[records] = t.mark(u.renderInsert(t.dialect, records, t.compared))
+	}
+	return t.inserts[records]
 }
 
 func (t *tableTypes) mark(statement string) string {
@@ -166,7 +170,7 @@ func (t *tableTypes) mark(statement string) string {
 // execute writes the arguments of one record.
 func (t *tableTypes) execute(ctx context.Context, tx session, u *upsert, c change) (sql.Result, error) {
 	if c.query != u.deletes[t.dialect] {
-		result, err := tx.ExecContext(ctx, t.insert, c.args...)
+		result, err := tx.ExecContext(ctx, t.insertOf(u, 1), c.args...)
 		if err != nil && t.compared != nil && t.dialect.isOtherKey(err) {
 			return nil, t.dialect.otherKeyError(t.compared)
 		}
