@@ -153,6 +153,7 @@ func (l *layout) readsAny(raw value) (found bool) {
 // match is the column of a field.
 type match struct {
 	name, raw            []byte
+	position             int // among the columns
 	isExact, isAmbiguous bool
 }
 
@@ -170,13 +171,14 @@ func (r reading) columns(raw value, s *schema, v reflect.Value) error {
 	matches := slices.Grow(make([]match, 0, 16), len(l.fields))[:len(l.fields)]
 	count, found := 0, 0
 	err := each(raw, func(name []byte, x value) {
+		position := count
 		count++
 		if i, ok := l.exact[string(name)]; ok {
-			matches[i] = match{name: name, raw: x, isExact: true}
+			matches[i] = match{name: name, raw: x, position: position, isExact: true}
 		} else if i, ok := l.folded[string(fold(make([]byte, 0, 64), name))]; ok && !matches[i].isExact {
 			switch m := &matches[i]; {
 			case m.raw == nil, isAdded(m.name) && !isAdded(name):
-				*m = match{name: name, raw: x}
+				*m = match{name: name, raw: x, position: position}
 			case isAdded(m.name) == isAdded(name):
 				m.isAmbiguous = true
 			}
@@ -193,7 +195,7 @@ func (r reading) columns(raw value, s *schema, v reflect.Value) error {
 			errs = append(errs, misfitf("field %s fits several of the columns %s: name one in a json tag", f.name, names(raw)))
 		case m.raw != nil:
 			found++
-			if err := r.set(m.raw, s.field(string(m.name)), f.tag, to); err != nil {
+			if err := r.set(m.raw, s.fieldAt(m.position, m.name), f.tag, to); err != nil {
 				errs = append(errs, inColumn(string(m.name), err))
 			} else if reflect.Indirect(to).Kind() == reflect.String {
 				r.checkText(f, m.raw, s)

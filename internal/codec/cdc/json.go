@@ -44,6 +44,15 @@ func (s *schema) field(name string) *schema {
 	return unknown
 }
 
+// fieldAt is field for the member at a position. A converter writes the members in the order of
+// the schema, so a wide row needs no search for each column.
+func (s *schema) fieldAt(position int, name []byte) *schema {
+	if position < len(s.Fields) && s.Fields[position].Field == string(name) {
+		return &s.Fields[position]
+	}
+	return s.field(string(name))
+}
+
 // sample returns a value of the schema. It is null below the given depth.
 func (s *schema) sample(depth int) value {
 	if depth < 0 || s.Type == "map" { // the schema does not have the keys of a map
