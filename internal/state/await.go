@@ -116,6 +116,9 @@ func AwaitInAll(ctx context.Context, partition int32, q Question,
 
 // First runs some functions at once, and returns the first result. It cancels the others.
 func First(ctx context.Context, all []func(context.Context) error) error {
+	if len(all) == 1 { // a new goroutine would grow its stack again for each change of a watched key
+		return all[0](ctx)
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	results := make(chan error, len(all))
