@@ -3,6 +3,7 @@ package sqlsink
 import (
 	"database/sql"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -14,7 +15,7 @@ import (
 
 // statementsOf returns the number of rows in each statement. A key alone is a tombstone, and "=" has
 // no key.
-func statementsOf(t *testing.T, pairs ...string) string {
+func statementsOf(t testing.TB, pairs ...string) string {
 	sink, err := UpsertWith(new(sql.DB), topology.NewTopic("t", serde.String(), serde.String()),
 		UpsertConfig{Table: "t", Key: []string{"k"}})
 	if err != nil {
@@ -79,4 +80,17 @@ func TestTableThatAlwaysRefusesManyRowsLosesFewTransactions(t *testing.T) {
 	if s.begin(); s.left != maxBatch {
 		t.Errorf("after a failure that follows successes, %d records go alone, want %d", s.left, maxBatch)
 	}
+}
+
+// Each statement is a round trip to the database.
+func BenchmarkStatementsForFewKeys(b *testing.B) {
+	r, pairs := rand.New(rand.NewPCG(1, 2)), make([]string, maxBatch)
+	for i := range pairs {
+		pairs[i] = fmt.Sprint(r.IntN(50), "=", i)
+	}
+	var rows string
+	for b.Loop() {
+		rows = statementsOf(b, pairs...)
+	}
+	b.ReportMetric(float64(len(strings.Fields(rows))), "statements/op")
 }
