@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/drops"
 	"github.com/kolkstreams/kolk/internal/engine/global"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/intake"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store"
@@ -44,6 +45,7 @@ type Driver struct {
 	deferred deferred
 	fresh    bool // there are new records for a task
 	tasks    []*task
+	inputs   map[string]*intake.Topic // those that Send has used since the tasks were opened
 	globals  []*globalTable
 	running  *task
 	speeds   *speeds  // nil without RandomSpeeds
@@ -81,6 +83,7 @@ func New(t TB, top *topology.Topology, opts ...Option) *Driver {
 	d := &Driver{t: t, topics: topics{logs: make(map[string]*log), changelogs: make(map[string]*log)}}
 	d.group = local.Group{App: Application, Count: d.partitions, Offsets: make(map[local.Partition]local.Offset),
 		End: func(p local.Partition) int64 { return d.log(p.Topic).end(p.Number) }}
+	d.deferred.counts = make(map[local.Partition]int64)
 	d.opts = options{partitions: 1, start: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
 	for _, o := range opts {
 		o.set(&d.opts)

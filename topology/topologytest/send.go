@@ -36,12 +36,11 @@ func (d *Driver) SendRecords[K comparable, V any](
 	defer d.change()()
 	name, encoded := topic.Name(), make([]engine.Encoded, len(records))
 	err := d.maySend(ctx, name)
-	input := intake.Config{Graph: d.graph, Application: Application, ForSerdes: context.Background}.Topic(name)
 	for i := 0; i < len(records) && err == nil; i++ {
 		r := records[i]
 		encoded[i], err = engine.Encode(engine.TopicCodecsOf(topic), r.Key, r.NullKey, r.Value, d.partitions(name))
 		if err == nil {
-			err = input.Fit(&encoded[i], r.Headers, d.partitions(name))
+			err = d.intakeOf(name).Fit(&encoded[i], r.Headers, d.partitions(name))
 		}
 		if !r.Time.IsZero() && r.Time.UnixMilli() < 0 {
 			err = fmt.Errorf("a record has the time %v; Kafka has no times before 1970", r.Time.UTC())
@@ -61,6 +60,14 @@ func (d *Driver) SendRecords[K comparable, V any](
 		d.send(name, p, e.Key, e.Value, at, engine.HeadersOf(&records[i].Headers))
 	}
 	return store.Token(token.Format(marks)), nil
+}
+
+// intakeOf returns the checks of an input. They are kept, because they bind its serdes.
+func (d *Driver) intakeOf(topic string) *intake.Topic {
+	if d.inputs[topic] == nil {
+		d.inputs[topic] = intake.Config{Graph: d.graph, Application: Application, ForSerdes: context.Background}.Topic(topic)
+	}
+	return d.inputs[topic]
 }
 
 var errEnded = errors.New("the test has ended or failed")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 )
 
@@ -22,9 +23,10 @@ import (
 // deferred has the calls of the test that are put off, in their order.
 type deferred struct {
 	calls    []call
-	newest   int64        // event time of their records, ms
-	waited   int64        // by the last of these records, on the wall clock, ms
-	watchers atomic.Int32 // loops over store.Watch that are running
+	counts   map[local.Partition]int64 // of their records
+	newest   int64                     // event time of their records, ms
+	waited   int64                     // by the last of these records, on the wall clock, ms
+	watchers atomic.Int32              // loops over store.Watch that are running
 
 	catalog *text.Catalog // decodes event times
 	of      *graph.Graph  // that of catalog
@@ -86,6 +88,7 @@ func (x *deferred) deferSend(topic string, e *entry, at int64) {
 		x.newest = at
 	}
 	x.calls = append(x.calls, call{topic: topic, record: e, at: at})
+	x.counts[local.Partition{Topic: topic, Number: e.partition}]++
 	x.waited = 0
 }
 
@@ -106,19 +109,15 @@ func (x *deferred) inTurn(f func()) {
 }
 
 // count returns how many records of a partition are put off.
-func (x *deferred) count(topic string, partition int32) (n int64) {
-	for _, c := range x.calls {
-		if c.topic == topic && c.record.partition == partition {
-			n++
-		}
-	}
-	return n
+func (x *deferred) count(topic string, partition int32) int64 {
+	return x.counts[local.Partition{Topic: topic, Number: partition}]
 }
 
 // takeRuns removes all calls, and returns them in runs.
 func (x *deferred) takeRuns() (runs [][]call) {
 	calls := x.calls
 	x.calls = nil
+	clear(x.counts)
 	leastFrom := make([]int64, len(calls)+1)
 	leastFrom[len(calls)] = math.MaxInt64
 	for i, c := range slices.Backward(calls) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/intake"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -30,7 +31,7 @@ const maxRecords = 1_000_000
 // openAll opens all tasks, or opens them again. With wipe their disks are empty.
 func (d *Driver) openAll(wipe bool) bool {
 	old := d.tasks
-	d.tasks, d.running = nil, nil
+	d.tasks, d.running, d.inputs = nil, nil, make(map[string]*intake.Topic)
 	newPlan := progress.NewInTurns
 	if d.speeds != nil {
 		newPlan = progress.New
