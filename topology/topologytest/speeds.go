@@ -42,6 +42,11 @@ type setbacks struct {
 
 const mostSetbacks = 20
 
+// patientTurns is for how many turns in a row a task that can take no record fetches at its own
+// speed. After that it gets faster. A sorted input holds all records of the delay, and a slow task
+// would otherwise take a turn for each of them after every failure.
+const patientTurns = 100
+
 func (s *setbacks) note(offsets []int64) {
 	if !slices.Equal(offsets, s.offsets) {
 		*s = setbacks{offsets: offsets}
@@ -108,11 +113,11 @@ func (d *Driver) turn(i int) (did bool) {
 	t := d.tasks[i]
 	d.running, t.Env().Yield = t, d.opts.yield
 	r := d.speeds
-	speed := r.speed[t.Sub][t.Partition]
+	speed, extra := r.speed[t.Sub][t.Partition], max(0, t.idleTurns-patientTurns)
 	for _, in := range t.Started {
 		l, pos := d.log(t.Sub.Inputs[in].Full(Application)), t.Inputs().Position(in)
 		if end := l.end(t.Partition); pos < end {
-			to := min(end, pos+1+int64(r.IntN(speed)))
+			to := min(end, pos+1+int64(r.IntN(speed))+extra)
 			if t.setbacks.areTooMany() {
 				to = end
 			}
@@ -127,6 +132,11 @@ func (d *Driver) turn(i int) (did bool) {
 	n, err := t.Run(1 + r.IntN(speed))
 	if !d.check(err) {
 		return false
+	}
+	if n > 0 {
+		t.idleTurns = 0
+	} else if did {
+		t.idleTurns++
 	}
 	if !t.HasUncommitted() {
 		return did || n > 0
@@ -163,13 +173,27 @@ func (d *Driver) abort(t *task) {
 	t.setbacks.note(t.Inputs().CommittedOffsets())
 }
 
-// reopen opens a task again. With wipe its disk is empty.
+// cheapRestore is the most changelog records of a task that loses its disk whenever the seed says
+// so. Beyond that, they must have doubled since the last loss. Otherwise the restores would take
+// time that grows with the square of the input.
+const cheapRestore = 1000
+
+// changelogLength returns the number of records in the changelogs of a task.
+func (d *Driver) changelogLength(t *task) (n int64) {
+	for _, decl := range t.Sub.Stores {
+		_, end := d.changelog(decl, t.Partition)
+		n += end
+	}
+	return n
+}
+
+// reopen opens a task again. With wipe its disk is empty, within the limit of cheapRestore.
 func (d *Driver) reopen(i int, wipe bool) {
 	d.t.Helper()
 	previous := d.tasks[i]
-	t := &task{disk: previous.disk, commits: previous.commits, setbacks: previous.setbacks}
-	if wipe {
-		t.disk = memstore.NewDisk()
+	t := &task{disk: previous.disk, commits: previous.commits, setbacks: previous.setbacks, restored: previous.restored}
+	if n := d.changelogLength(previous); wipe && (n <= cheapRestore || n >= 2*t.restored) {
+		t.disk, t.restored = memstore.NewDisk(), n
 	}
 	if !d.check(d.open(t, previous.Sub, previous.Partition)) {
 		return

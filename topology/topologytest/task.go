@@ -14,10 +14,12 @@ import (
 // task is a task of the engine, with its disk and other things that survive a restart.
 type task struct {
 	local.Task
-	disk     *memstore.Disk
-	commits  int
-	sent     []sentRecord // records of the open transaction, with RandomSpeeds
-	setbacks setbacks
+	disk      *memstore.Disk
+	commits   int
+	sent      []sentRecord // records of the open transaction, with RandomSpeeds
+	setbacks  setbacks
+	idleTurns int64 // in which it has only fetched since its last record, with RandomSpeeds
+	restored  int64 // changelog records at the last loss of the disk, with RandomSpeeds
 }
 
 // checkpointEvery says how many commits there are per checkpoint. So a crash finds some commits in
