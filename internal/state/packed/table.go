@@ -323,6 +323,16 @@ func (t *Table) EachPinned(n int, visit func(Row)) (next int) {
 	return (n + 1) % len(t.chunks)
 }
 
+// EachOfChunk calls visit for the rows of chunk number n, from 1. It returns the next number, or 0
+// after the last chunk.
+func (t *Table) EachOfChunk(n int, visit func(Ref, Row)) (next int) {
+	if n >= len(t.chunks) {
+		return 0
+	}
+	t.eachIn(n, false, visit)
+	return (n + 1) % len(t.chunks)
+}
+
 func (t *Table) eachIn(n int, pinned bool, visit func(Ref, Row)) {
 	c := t.chunks[n]
 	if c.rows == 0 || pinned && c.pinned == 0 {

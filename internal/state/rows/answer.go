@@ -53,27 +53,49 @@ type collection struct {
 	state    uint64                 // of memory when the collection began
 }
 
-// smallPart is the largest number of rows for which a question builds a tree of them.
-const smallPart = 20_000
+// rowsAtOnce is how many rows of a part a question may add to its tree, or pass in that tree. The
+// task stands still meanwhile, and a tree of millions would take longer than a transaction may.
+const rowsAtOnce = 20_000
 
-// takeAll copies the recent rows with from <= name < to for which wants returns true. If there is
-// no tree to find them, takeAll leaves the rows to Collect.
+// takeAll copies the recent rows with from <= name < to for which wants returns true. If it cannot
+// find them quickly, takeAll leaves the rows to Collect.
 func (a *answer) takeAll(slot int, m *Memory, p *part, from, to []byte, wants func(name []byte) bool) {
 	c := collection{slot: slot, m: m, part: p, from: from, to: to, wants: wants, state: m.epoch + m.moves}
-	if from == nil && to == nil || p.byKey == nil && p.Count() > smallPart {
-		a.parts = append(a.parts, c)
-		return
+	// A tree slows the writes of new keys, and is of no use to a scan of most rows.
+	isWide := to == nil && (from == nil || p.Count() > rowsAtOnce)
+	isTaken := false
+	if !isWide {
+		isTaken = a.takeFromTree(&c)
 	}
-	tree := p.inKeyOrder()
-	p.pivot = from
-	tree.Ascend(0, func(ref packed.Ref) bool {
+	if !isTaken {
+		a.parts = append(a.parts, c)
+	}
+}
+
+// takeFromTree copies the rows of a collection, or none if that needs more than rowsAtOnce. Each
+// call brings the tree nearer to its completion.
+func (a *answer) takeFromTree(c *collection) (isTaken bool) {
+	p := c.part
+	isComplete := p.listByKey(rowsAtOnce)
+	if !isComplete {
+		return false
+	}
+	recent, room, passed := a.recent[c.slot], a.room, 0
+	p.pivot = c.from
+	p.byKey.Ascend(0, func(ref packed.Ref) bool {
 		row := p.Row(ref)
-		if to != nil && bytes.Compare(row.Key(), to) >= 0 {
+		if c.to != nil && bytes.Compare(row.Key(), c.to) >= 0 {
 			return false
 		}
-		a.collect(&c, row)
-		return a.room >= 0
+		a.collect(c, row)
+		passed++
+		return a.room >= 0 && passed <= rowsAtOnce
 	})
+	if passed > rowsAtOnce {
+		a.recent[c.slot], a.room = recent, room
+		return false
+	}
+	return true
 }
 
 // collect copies a row if the answer needs the row, and the backend does not show it yet.

@@ -3,6 +3,7 @@ package rows
 import (
 	"bytes"
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/state/bloom"
@@ -18,11 +19,13 @@ type part struct {
 	last   int64      // in a Join: the last time of the part; number is the first
 	rest   bloom.Rest // of the rows that only the backend has
 	byKey  *refTree
-	byTime *refTree // by the place in time, then by key
-	pivot  []byte   // the name that Ref 0 stands for in the trees
-	losses int      // counts rows that left memory although the backend has them
-	tables int64    // what sizes.tables has of the part
-	filter int64    // what sizes.filters has of the part
+	// unlisted is the first chunk whose rows byKey may lack; 0 if it has all: see listByKey.
+	unlisted int
+	byTime   *refTree // by the place in time, then by key
+	pivot    []byte   // the name that Ref 0 stands for in the trees
+	losses   int      // counts rows that left memory although the backend has them
+	tables   int64    // what sizes.tables has of the part
+	filter   int64    // what sizes.filters has of the part
 }
 
 // Marks of rows. The link of a row is the length of the backend's row, or noRow, or unknown.
@@ -99,15 +102,31 @@ func (p *part) name(ref packed.Ref) []byte {
 
 // inKeyOrder returns the tree of all rows by name. The first call builds the tree.
 func (p *part) inKeyOrder() *refTree {
-	if p.byKey == nil {
-		p.byKey = p.tree(bytes.Compare)
-	}
+	p.listByKey(math.MaxInt)
 	return p.byKey
 }
 
+// listByKey adds about so many further rows to byKey, and reports whether that is complete. A row
+// that is added or moved meanwhile gets there by index, so each chunk needs only one visit.
+func (p *part) listByKey(rows int) (isComplete bool) {
+	if p.byKey == nil {
+		p.byKey, p.unlisted = p.emptyTree(bytes.Compare), 1
+	}
+	for p.unlisted != 0 && rows >= 0 {
+		p.unlisted = p.EachOfChunk(p.unlisted, func(ref packed.Ref, _ packed.Row) {
+			p.byKey.Set(ref)
+			rows--
+		})
+	}
+	return p.unlisted == 0
+}
+
+func (p *part) emptyTree(compare func(a, b []byte) int) *refTree {
+	return newRefTree(func(a, b packed.Ref) bool { return compare(p.name(a), p.name(b)) < 0 })
+}
+
 func (p *part) tree(compare func(a, b []byte) int) *refTree {
-	less := func(a, b packed.Ref) bool { return compare(p.name(a), p.name(b)) < 0 }
-	t := newRefTree(less)
+	t := p.emptyTree(compare)
 	p.Each(false, func(ref packed.Ref, _ packed.Row) { t.Set(ref) })
 	return t
 }
