@@ -28,8 +28,8 @@
 // The lead is a round trip or the time of a survey, plus the longest time that the tasks have
 // needed in recent intervals. A survey is the set of requests that lets event time move: see
 // package clocks. Workers that need surveys shorten an interval to commit together, so that one
-// survey serves them all. A worker whose lead exceeds half of the interval does not sleep. One that
-// reads a repartition topic shortens its interval by half of the time of its last commit.
+// survey serves them all. A worker whose lead exceeds half of the interval does not sleep. If the
+// topology has a repartition topic, the interval is shorter by half of the time of the last commit.
 //
 // The rule applies after three small commits in a row, so a lone record is still fetched at once.
 // It does not apply where somebody could tell the difference: see Pacer.mayDelay and Task.IsPrompt.

@@ -121,8 +121,8 @@ func (p *Pacer) PlanWakeUp(w Worker, c Commit) {
 	}
 	commitAt, lead := now.Add(every), p.light.lead(now, every)
 	// A record comes through a repartition topic just as a commit ends, so it waits for a whole
-	// interval and the next commit. To make up for all of that commit would cost a third more requests.
-	if w.hasTask(func(t Task) bool { return t.ReadsRepartition }) {
+	// interval and the next commit. Making up for a whole commit would cost a third more requests.
+	if p.config.Repartitions {
 		commitAt = commitAt.Add(-min(c.Took, every) / 2)
 	}
 	// Workers that commit at different times would each need a survey of their own.

@@ -16,6 +16,9 @@ type Config struct {
 	// OutputLingers is set if the producer keeps small amounts of output until the commit. It is
 	// not if the user has chosen a linger, for somebody who reads results before their commit.
 	OutputLingers bool
+	// Repartitions is set if the topology has a repartition topic. It is not by task, or the workers
+	// would have different intervals, and could not share their surveys.
+	Repartitions bool
 	// Instance is the same for all workers of an instance.
 	Instance *Instance
 	// IsUpstream reports whether the results of one sub-topology reach another.
@@ -36,9 +39,8 @@ type Task struct {
 	IsReady  bool
 	WaitsFor engine.Reason
 
-	ReadsRepartition bool // one of its inputs is a repartition topic
-	HasUncommitted   bool
-	IsWatched        bool // somebody watches a key of its stores
+	HasUncommitted bool
+	IsWatched      bool // somebody watches a key of its stores
 	// IsPrompt is set if a later fetch could change a result, or show in the program's own code.
 	IsPrompt bool
 	// MayWaitForMaxIdle is set if its records can wait for those of other partitions.

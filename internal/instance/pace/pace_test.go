@@ -121,10 +121,10 @@ func TestWhenAWorkerCommitsAndFetches(t *testing.T) {
 		"heavy traffic":       {func(s *scene) { s.taken, s.arriving = 5000, 5000 }, 100 * ms, 0},
 		"many prompt tasks":   {func(s *scene) { s.task.IsPrompt, s.tasks = true, 80 }, 100 * ms, 8 * ms},
 
-		"behind a repartition topic": {func(s *scene) { s.task.ReadsRepartition = true },
+		"with a repartition topic": {func(s *scene) { s.config.Repartitions = true },
 			100*ms - commitTime/2, asleep - commitTime/2},
-		"heavy traffic behind a repartition topic": {func(s *scene) {
-			s.task.ReadsRepartition, s.taken, s.arriving = true, 5000, 5000
+		"heavy traffic with a repartition topic": {func(s *scene) {
+			s.config.Repartitions, s.taken, s.arriving = true, 5000, 5000
 		}, 100 * ms, 0},
 
 		"a long MaxIdle": {func(s *scene) {

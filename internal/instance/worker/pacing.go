@@ -21,7 +21,8 @@ func (w *Worker) newPacer(now time.Time) *pace.Pacer {
 		CommitEvery: env.CommitEvery, TransactionTimeout: env.TransactionTimeout, Adapts: env.AdaptsCommits,
 		IsExactlyOnce: env.Guarantee == exactlyonce.ExactlyOnce, OutputLingers: w.sink.earlySends.isEnabled,
 		MaxIdle: env.MaxIdle, Instance: &env.pacing, IsUpstream: env.Surveyor.Plan.IsUpstream,
-		MoreTasks: env.MoreTasks, FeignsBacklog: env.FeignsBacklog,
+		Repartitions: slices.ContainsFunc(env.Graph.Outputs(), func(out *graph.Output) bool { return out.Repartition }),
+		MoreTasks:    env.MoreTasks, FeignsBacklog: env.FeignsBacklog,
 	}, now)
 }
 
@@ -49,7 +50,6 @@ func (p pacedTasks) At(i int) pace.Task {
 		Sub: t.sub.ID, Backlog: &t.backlog, Lag: t.lag(), IsReady: wait.Until <= now, WaitsFor: wait.Reason,
 		HasUncommitted: t.HasUncommitted(), IsWatched: len(t.watchers.keys) > 0,
 		IsPrompt: t.isPrompt, MayWaitForMaxIdle: t.mayWaitForMaxIdle(),
-		ReadsRepartition: slices.ContainsFunc(t.sub.Inputs, func(in *graph.Input) bool { return in.Repartition }),
 	}
 }
 

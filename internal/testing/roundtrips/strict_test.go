@@ -45,7 +45,7 @@ func processEvents(b *topology.Builder) {
 }
 
 // The former figures are those of a worker that fetches each record at once. Those of the windows
-// are of a worker that shortens its interval behind a repartition topic: see pace.Pacer.PlanWakeUp.
+// are of a worker that shortens its interval for a repartition topic: see pace.Pacer.PlanWakeUp.
 func TestNewStrictNeedsFewRequests(t *testing.T) {
 	busy := []string{"rows"}
 	for name, want := range map[string]struct {
