@@ -45,7 +45,7 @@ func TestManyTasksFetchLessAtATime(t *testing.T) {
 	if all, each := fetched(1); all != 8<<20 || each != 1<<19/16 {
 		t.Errorf("one task fetches %d bytes, and %d from a partition", all, each)
 	}
-	if all, each := fetched(30); all > 1<<20 || each > 100_000/16 {
+	if all, each := fetched(30); all > 1<<20 || each > 70_000/16 {
 		t.Errorf("one of 30 tasks fetches %d bytes, and %d from a partition", all, each)
 	}
 	// A broker waits until it can give as many bytes as a fetch wants at least.
