@@ -123,7 +123,7 @@ func (r ratio) String() string {
 // InPlainWords names a ratio for README.md, whose reader has not seen the page's terms. The usual
 // worst ratio has a description, and any other has the label of its row on the page.
 func (r ratio) InPlainWords() string {
-	if r.Name == "network/timed-join@2+10" && r.Measure == network.Median {
+	if strings.HasSuffix(r.Name, "join@2+10") && r.Measure == network.Median {
 		return "median latency of a join with a quiet table, where kolk waits 2 s for late rows"
 	}
 	return fmt.Sprintf("%s (%s)", r.Group, r.Label)

@@ -100,7 +100,8 @@ func networkReport() (r network.Report) {
 		add("2+100", network.Count, backlog)
 		add("2+10", network.Windows, backlog)
 		add("2+10", network.Windows, map[string]float64{network.WrongWindows: v/2 - 1, network.InputRate: 5000 / v})
-		for _, name := range []string{network.Call0, network.Call3, network.Live, network.HopWindow, network.TimedJoin} {
+		for _, name := range []string{network.Call0, network.Call3, network.Live, network.HopWindow, network.Join,
+			network.TimedJoin} {
 			add("2+10", name, map[string]float64{network.Median: 10 * v, network.P99: 20 * v, network.Requests: 50 * v,
 				network.ClientShare: 3 * v, network.BrokerShare: 4 * v, network.InputShare: v})
 		}

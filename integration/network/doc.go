@@ -40,7 +40,8 @@
 // In the case join, 1,000 records a second pass a left join with a table that is empty and stays
 // quiet. kolk waits for rows for its default delay of 2 s. In timed-join, both topics declare an
 // event time, so kolk also sorts them. The product streams-versioned waits as long there, with a
-// versioned table and a grace period.
+// versioned table and a grace period. It holds a record until a later one comes, so in this case all
+// products get 20 further records a second, which are not timed.
 //
 // The product kolk-30ms has the settings for low latency: one worker, which commits every 30 ms.
 // Kafka Streams also runs with a commit every 10 ms here.

@@ -130,7 +130,7 @@ func TestOptions(t *testing.T) {
 func TestProductsRunOnlyTheirCases(t *testing.T) {
 	for product, want := range map[string][]string{
 		bench.Kolk:             Cases,
-		bench.Base:             Cases,
+		bench.Base:             {Count, Windows, Call0, Call3, Live, Hop, HopWindow, Join, Start2, Start16},
 		bench.Streams:          Cases,
 		bench.KolkUnordered:    {Count, Windows, Live, Hop, HopWindow, Join},
 		Kolk30ms:               {Live, HopWindow},

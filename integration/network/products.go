@@ -40,6 +40,8 @@ func takesPart(product, name string) bool {
 		return name == TimedJoin
 	case bench.KolkUnordered:
 		return slices.Contains([]string{Count, Windows, Live, Hop, HopWindow, Join}, name)
+	case bench.Base: // releases up to 0.7.0 cannot build it
+		return name != TimedJoin
 	case Kolk30ms:
 		return name == Live || name == HopWindow
 	}
