@@ -80,11 +80,11 @@ func SetFixedKey[K comparable](r interface{ fixedKey() *FixedKey[K] }, k K, null
 	*r.fixedKey() = NewFixedKey(k, null)
 }
 
-// KeyOf returns a record's key and whether it is null. set is false if SetFixedKey was never
-// called, as for a record that the user has created as a literal.
+// KeyOf returns a record's key and whether it is null. set is false if it has got none,
+// as for a record that the user has created as a literal.
 func KeyOf[K comparable](f *FixedKey[K]) (k K, null, set bool) { return f.key, f.null, f.set }
 
-// HasKey reports whether SetFixedKey was called for a record.
+// HasKey reports whether a record has got a key, which may be null.
 func HasKey[K comparable](r interface{ fixedKey() *FixedKey[K] }) bool { return r.fixedKey().set }
 
 // Headers has the headers inside processor.Headers.
