@@ -18,6 +18,7 @@ type answer struct {
 	recent    [2][]recentRow // for both slots of the store
 	parts     []collection   // parts whose recent rows are not all copied
 	room      int            // bytes that recent may still grow by
+	treeRows  int            // what is left of that constant
 	buf       []byte         // holds the bytes of recent
 	isReverse bool
 	// visit passes the entries to a function until the function returns false.
@@ -31,7 +32,7 @@ type recentRow struct {
 }
 
 func (m *Memory) answer(q *state.Question, room int) *answer {
-	return &answer{backend: m.env.Backend, slot: m.env.Slot, room: room, isReverse: q.IsReverse}
+	return &answer{backend: m.env.Backend, slot: m.env.Slot, room: room, treeRows: treeRows, isReverse: q.IsReverse}
 }
 
 // take copies the recent row of a name, if there is one.
@@ -53,18 +54,24 @@ type collection struct {
 	state    uint64                 // of memory when the collection began
 }
 
-// rowsAtOnce is how many rows of a part a question may add to its tree, or pass in that tree. The
-// task stands still meanwhile, and a tree of millions would take longer than a transaction may.
-const rowsAtOnce = 20_000
+// treeRows is how many rows a question may add to trees, or pass in them, in all parts together.
+// The task stands still meanwhile, and a tree of millions would take longer than a transaction may.
+const treeRows = 20_000
 
 // takeAll copies the recent rows with from <= name < to for which wants returns true. If it cannot
 // find them quickly, takeAll leaves the rows to Collect.
 func (a *answer) takeAll(slot int, m *Memory, p *part, from, to []byte, wants func(name []byte) bool) {
 	c := collection{slot: slot, m: m, part: p, from: from, to: to, wants: wants, state: m.epoch + m.moves}
-	// A tree slows the writes of new keys, and is of no use to a scan of most rows.
-	isWide := to == nil && (from == nil || p.Count() > rowsAtOnce)
+	isWhole := from == nil && to == nil
+	// A tree slows the writes of new keys, and seldom helps a scan to the end of a large part.
+	wantsTree := !isWhole && (to != nil || p.Count() <= treeRows)
+	if wantsTree && !p.hasKeyTree() && p.Pinned() > 0 {
+		a.treeRows -= p.listByKey(a.treeRows)
+		m.measure(p)
+		m.account()
+	}
 	isTaken := false
-	if !isWide {
+	if !isWhole && p.hasKeyTree() {
 		isTaken = a.takeFromTree(&c)
 	}
 	if !isTaken {
@@ -72,15 +79,9 @@ func (a *answer) takeAll(slot int, m *Memory, p *part, from, to []byte, wants fu
 	}
 }
 
-// takeFromTree copies the rows of a collection, or none if that needs more than rowsAtOnce. Each
-// call brings the tree nearer to its completion.
+// takeFromTree copies the rows of a collection, or none if it would have to pass too many.
 func (a *answer) takeFromTree(c *collection) (isTaken bool) {
-	p := c.part
-	isComplete := p.listByKey(rowsAtOnce)
-	if !isComplete {
-		return false
-	}
-	recent, room, passed := a.recent[c.slot], a.room, 0
+	p, recent, room := c.part, a.recent[c.slot], a.room
 	p.pivot = c.from
 	p.byKey.Ascend(0, func(ref packed.Ref) bool {
 		row := p.Row(ref)
@@ -88,10 +89,10 @@ func (a *answer) takeFromTree(c *collection) (isTaken bool) {
 			return false
 		}
 		a.collect(c, row)
-		passed++
-		return a.room >= 0 && passed <= rowsAtOnce
+		a.treeRows--
+		return a.room >= 0 && a.treeRows >= 0
 	})
-	if passed > rowsAtOnce {
+	if a.treeRows < 0 {
 		a.recent[c.slot], a.room = recent, room
 		return false
 	}

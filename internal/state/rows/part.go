@@ -106,19 +106,22 @@ func (p *part) inKeyOrder() *refTree {
 	return p.byKey
 }
 
-// listByKey adds about so many further rows to byKey, and reports whether that is complete. A row
-// that is added or moved meanwhile gets there by index, so each chunk needs only one visit.
-func (p *part) listByKey(rows int) (isComplete bool) {
+// hasKeyTree reports whether byKey is complete.
+func (p *part) hasKeyTree() bool { return p.byKey != nil && p.unlisted == 0 }
+
+// listByKey adds about so many further rows to byKey, and returns how many. A row that is added or
+// moved meanwhile gets there by index, so each chunk needs only one visit.
+func (p *part) listByKey(most int) (listed int) {
 	if p.byKey == nil {
 		p.byKey, p.unlisted = p.emptyTree(bytes.Compare), 1
 	}
-	for p.unlisted != 0 && rows >= 0 {
+	for p.unlisted != 0 && listed <= most {
 		p.unlisted = p.EachOfChunk(p.unlisted, func(ref packed.Ref, _ packed.Row) {
 			p.byKey.Set(ref)
-			rows--
+			listed++
 		})
 	}
-	return p.unlisted == 0
+	return listed
 }
 
 func (p *part) emptyTree(compare func(a, b []byte) int) *refTree {
