@@ -244,4 +244,3 @@ func (q *Queue) Truncate(from int64) error {
 	}
 	return nil
 }
-
