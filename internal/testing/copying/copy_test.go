@@ -89,7 +89,8 @@ func TestDamagedTaskCopiesFromItsStandby(t *testing.T) {
 		}
 		w.update()
 		h := w.first.App.Health()
-		isReplay := func(p kolk.RestoreProgress) bool { return p.Records > 0 }
+		// The copy lacks what the task may have committed before it came to the damaged block.
+		isReplay := func(p kolk.RestoreProgress) bool { return p.Records >= keys }
 		isCopied := len(h.Copies) == 1 && h.Copies[0].Done && h.Copies[0].From == second.id()
 		if !isCopied || len(h.Tasks) != 1 || slices.ContainsFunc(h.Tasks[0].Restores, isReplay) {
 			w.T.Errorf("the task has not copied its store: %+v", h)
