@@ -63,7 +63,7 @@ func (o Options) sizes() sizes {
 		Tasks: 512, TaskRuns: 1,
 		PauseKeys: 3_000_000, Rounds: 3,
 		CallSeconds: 10, Orders: 1_000_000, CostRuns: 9, Builds: 3,
-		NetworkSeconds: 12, NetworkRuns: 3,
+		NetworkSeconds: 10, NetworkRuns: 3,
 	}
 }
 
