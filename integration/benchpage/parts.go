@@ -98,10 +98,10 @@ func (o Options) parts() []part {
 		{"network-calls", o.network("2+10", s.NetworkRuns, inCalls, network.Call0, network.Call3)},
 		{"network-light", o.network("2+10", s.NetworkRuns, inTraffic, network.Live, network.HopWindow)},
 		{"network-slow", o.network("2+100", 1, inBacklogs, network.Count)},
-		{"bench-keys", o.bench(both, s.Records, s.BenchRuns, bench.Count, bench.CountCached, bench.Join)},
-		{"bench-windows", o.bench(both, s.Records, s.BenchRuns, bench.Window, bench.StreamJoin)},
-		{"bench-timed", o.bench(inJoins, s.TimedRecords, s.BenchRuns, bench.TimedSum, bench.TimedJoin)},
-		{"bench-opt-outs", o.bench(optOuts, s.TimedRecords, s.CostRuns, bench.TimedSum, bench.TimedJoin,
+		{"bench-keys", o.bench("bench/", both, s.Records, s.BenchRuns, bench.Count, bench.CountCached, bench.Join)},
+		{"bench-windows", o.bench("bench/", both, s.Records, s.BenchRuns, bench.Window, bench.StreamJoin)},
+		{"bench-timed", o.bench("bench/", inJoins, s.TimedRecords, s.BenchRuns, bench.TimedSum, bench.TimedJoin)},
+		{"bench-opt-outs", o.bench("opt-out/", optOuts, s.TimedRecords, s.CostRuns, bench.TimedSum, bench.TimedJoin,
 			bench.TimedProcess, bench.Hop)},
 		{"nexmark-1", o.nexmark(thirds[0])},
 		{"nexmark-2", o.nexmark(thirds[1])},
@@ -126,7 +126,8 @@ func wrong(runs []string) error {
 	return fmt.Errorf("wrong results: %s", strings.Join(runs, "; "))
 }
 
-func (o Options) bench(contenders []string, records, runs int, scenarios ...string) driver {
+// bench puts prefix before the names of its figures, since two parts may measure one scenario.
+func (o Options) bench(prefix string, contenders []string, records, runs int, scenarios ...string) driver {
 	return func(ctx context.Context, f figures) error {
 		s := o.sizes()
 		// Brokers refuse records of the future.
@@ -138,10 +139,7 @@ func (o Options) bench(contenders []string, records, runs int, scenarios ...stri
 		if err != nil {
 			return err
 		}
-		if slices.Equal(contenders, optOuts) { // these scenarios are also measured beside Kafka Streams
-			return f.addBench("opt-out/", report)
-		}
-		return f.addBench("bench/", report)
+		return f.addBench(prefix, report)
 	}
 }
 
