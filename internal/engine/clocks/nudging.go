@@ -161,11 +161,15 @@ func (n *nudging) saveIdle(f nudgeFacts, reached int64) (hasChanged bool) {
 }
 
 // nextSurvey returns when the clock needs a survey, if the last one was at the time asked. idleAt
-// is when CloseIdle may next move the clock, or Never.
+// is when a stall or CloseIdle may next move the clock, or Never.
 func (n *nudging) nextSurvey(asked, stallTimeout, closeIdle int64) (askAt, idleAt int64) {
 	stalledAt := n.movedAt + stallTimeout
 	if closeIdle <= 0 {
-		return max(asked+n.surveyEvery, stalledAt), Never
+		askAt = max(asked+n.surveyEvery, stalledAt)
+		if stalledAt <= asked { // that survey has found it stalled, so more time changes nothing
+			return askAt, Never
+		}
+		return askAt, stalledAt
 	}
 	// Only surveys tell since when the sources of other tasks are idle.
 	askAt, idleAt = asked+min(surveyForNudge, closeIdle), max(n.idleAt, stalledAt)
