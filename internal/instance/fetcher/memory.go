@@ -128,6 +128,6 @@ func (f *Fetcher) resume(q *queue) {
 		return
 	}
 	delete(f.paused, q)
-	f.omitted.resumed()
+	f.omitted.resumed(q)
 	f.config.Client().ResumeFetchPartitions(map[string][]int32{q.Topic: {q.Partition}})
 }

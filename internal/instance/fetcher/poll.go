@@ -52,7 +52,6 @@ func (f *Fetcher) Poll(ctx context.Context, sleep time.Duration) (hasMore bool) 
 // take hands the result of a poll to the worker.
 func (f *Fetcher) take(fetches kgo.Fetches) {
 	f.lastPoll = lastPoll{at: time.Now()}
-	f.omitted.polled(f.paused)
 	f.config.Take(fetches)
 	f.fitFetches()
 }

@@ -1,7 +1,6 @@
 package fetcher
 
 import (
-	"maps"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -19,15 +18,20 @@ const (
 
 // omissions has the inputs that the fetch in flight may lack.
 type omissions struct {
-	queues map[*queue]bool // they were paused at a poll, and have got no records since
+	// queues have got no records since they were resumed. The client sends a fetch in the background,
+	// so even a pause between two polls can keep a partition out of it.
+	queues map[*queue]bool
 	// since is when the client last had a reason for a new fetch: a response, or the end of a pause.
 	since time.Time
 }
 
-func (o *omissions) polled(paused map[*queue]bool) { maps.Copy(o.queues, paused) }
-func (o *omissions) resumed()                      { o.since = time.Now() }
-func (o *omissions) forget(q *queue)               { delete(o.queues, q) }
-func (o *omissions) forgetAll()                    { clear(o.queues) }
+func (o *omissions) forget(q *queue) { delete(o.queues, q) }
+func (o *omissions) forgetAll()      { clear(o.queues) }
+
+func (o *omissions) resumed(q *queue) {
+	o.queues[q] = true
+	o.since = time.Now()
+}
 
 func (o *omissions) received(q *queue) {
 	o.forget(q)

@@ -75,8 +75,8 @@ func TestAlignmentSetsNoCeiling(t *testing.T) {
 			var took time.Duration
 			commits, _ := j.during(func() { took = j.await(n) })
 			t.Logf("ordered: %v; %v, %d commits", isOrdered, took, commits)
-			if took > 1800*ms || commits > 20 {
-				t.Error("want at most 1.8 s and 20 commits")
+			if took > 1200*ms || commits > 20 { // a fetch that lacks a resumed partition adds half a second
+				t.Error("want at most 1.2 s and 20 commits")
 			}
 			j.Wait(time.Second)
 			results := j.Read("out")
