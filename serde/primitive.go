@@ -47,7 +47,13 @@ func (raw) Encode(dst []byte, v []byte) ([]byte, error) {
 	}
 	return append(nonNil(dst), v...), nil
 }
-func (raw) Decode(src []byte) ([]byte, error) { return append([]byte{}, src...), nil }
+
+// Decode does not append, which takes a slower path through the allocator.
+func (raw) Decode(src []byte) ([]byte, error) {
+	v := make([]byte, len(src))
+	copy(v, src)
+	return v, nil
+}
 
 // Int64 returns a serde with eight bytes, big-endian, like Java's LongSerde.
 func Int64() Serde[int64] { return int64s[int64]{} }
