@@ -52,10 +52,10 @@ type Miss struct {
 	IsPresumed bool
 }
 
-// latenessOf reports whether a head comes after a later record. passed is the time that the task
-// has reached, and isOvertaken is set if it has taken a later place.
-func (qs *Queues) latenessOf(q *queue, passed int64, isOvertaken bool) (l lateness, isLate bool) {
-	s := q.headStamp()
+// noteLateness sets qs.late, and reports whether a head comes after a later record. passed is the
+// time that the task has reached, and isOvertaken is set if it has taken a later place.
+func (qs *Queues) noteLateness(q *queue, passed int64, isOvertaken bool) (isLate bool) {
+	s, l := q.headStamp(), &qs.late
 	at, place := min(q.time.At, s.Time), s.Time
 	switch {
 	case s.Flags&order.OtherClock != 0:
@@ -75,7 +75,8 @@ func (qs *Queues) latenessOf(q *queue, passed int64, isOvertaken bool) (l latene
 		lag += qs.config.MaxIdle
 	}
 	isUnsorted := lag > qs.config.MaxIdle && !wasPassedUpstream
-	l = lateness{at: at, reached: max(passed, place), isWithinDelay: !wasPassed && !isUnsorted}
+	l.at, l.reached, l.lag = at, max(passed, place), 0
+	l.isWithinDelay = !wasPassed && !isUnsorted
 	if (isUnsorted || l.isWithinDelay) && !isStraggler {
 		l.lag = lag
 	}
@@ -83,7 +84,7 @@ func (qs *Queues) latenessOf(q *queue, passed int64, isOvertaken bool) (l latene
 	if wasPassed {
 		provenDelay += qs.config.MaxIdle // the task has waited that long for it
 	}
-	return l, provenDelay >= order.LeastDelay
+	return provenDelay >= order.LeastDelay
 }
 
 // checkDeadlines is called for a head that is no result of a clock, and is not dated ahead.
@@ -91,11 +92,11 @@ func (qs *Queues) checkDeadlines(q *queue, passed int64, isOvertaken bool) {
 	for i := range qs.all {
 		passed = max(passed, qs.all[i].restoredTo)
 	}
-	l, isLate := qs.latenessOf(q, passed, isOvertaken)
+	isLate := qs.noteLateness(q, passed, isOvertaken)
 	if !isLate || isReplayed(&q.recs[q.head]) { // dlq replay has its own warning
 		return
 	}
-	l.misses = qs.late.misses
+	l := &qs.late
 	for i := range q.in.Deadlines {
 		d := &q.in.Deadlines[i]
 		isTooLate := qs.isTooLate(d, l.at, l.reached-l.at)
@@ -105,7 +106,6 @@ func (qs *Queues) checkDeadlines(q *queue, passed int64, isOvertaken bool) {
 			l.misses = append(l.misses, Miss{d, isPresumed})
 		}
 	}
-	qs.late = l
 }
 
 // Misses returns those of the record of the last Take. Nearly always, there is none.
