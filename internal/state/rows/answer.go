@@ -63,15 +63,17 @@ const treeRows = 20_000
 func (a *answer) takeAll(slot int, m *Memory, p *part, from, to []byte, wants func(name []byte) bool) {
 	c := collection{slot: slot, m: m, part: p, from: from, to: to, wants: wants, state: m.epoch + m.moves}
 	isWhole := from == nil && to == nil
+	// A part without recent rows would use up the limit that the newest one needs.
+	mayUseTree := !isWhole && p.Pinned() > 0 && a.treeRows >= 0
 	// A tree slows the writes of new keys, and seldom helps a scan to the end of a large part.
-	wantsTree := !isWhole && (to != nil || p.Count() <= treeRows)
-	if wantsTree && !p.hasKeyTree() && p.Pinned() > 0 {
+	wantsTree := mayUseTree && (to != nil || p.Count() <= treeRows)
+	if wantsTree && !p.hasKeyTree() {
 		a.treeRows -= p.listByKey(a.treeRows)
 		m.measure(p)
 		m.account()
 	}
 	isTaken := false
-	if !isWhole && p.hasKeyTree() {
+	if mayUseTree && p.hasKeyTree() {
 		isTaken = a.takeFromTree(&c)
 	}
 	if !isTaken {
