@@ -166,7 +166,7 @@ func (n *nudging) nextSurvey(asked, stallTimeout, closeIdle int64) (askAt, idleA
 	stalledAt := n.movedAt + stallTimeout
 	if closeIdle <= 0 {
 		askAt = max(asked+n.surveyEvery, stalledAt)
-		if stalledAt <= asked { // that survey has found it stalled, so more time changes nothing
+		if stalledAt <= asked { // that survey has found it stalled already
 			return askAt, Never
 		}
 		return askAt, stalledAt

@@ -70,7 +70,7 @@ func (g *Group) survey(of *graph.Graph, wall int64, tasks []*Task) (*progress.Su
 }
 
 // Survey gives a survey to those of some tasks that have any need for one. It reports whether that
-// has brought anything new, and returns when CloseIdle may next move a clock.
+// has brought anything new, and returns when a stall or CloseIdle may next move a clock.
 func (g *Group) Survey(of *graph.Graph, tasks ...*Task) (isNew bool, idleAt int64, err error) {
 	var s *progress.Survey
 	idleAt = engine.Never
