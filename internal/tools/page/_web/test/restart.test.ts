@@ -102,12 +102,14 @@ test("on a phone, the details leave the last node free, and a lost contact is in
   await show(page, "Topology");
   await node("price").click();
   await says(card(page, "price"), "Dropped since the tasks opened no_row: 37");
-  await page.evaluate(() => scrollTo(0, document.documentElement.scrollHeight));
-  const [last, details] = await Promise.all([
-    page.locator("footer.bottom").boundingBox(),
-    card(page, "price").boundingBox(),
-  ]);
-  assert.ok(last!.y + last!.height <= details!.y + 1, "the details cover the end of the page");
+  // An update can make the page longer after the scroll.
+  await eventually(async () => {
+    await page.evaluate(() => scrollTo(0, document.documentElement.scrollHeight));
+    const last = await page.locator("footer.bottom").boundingBox();
+    const first = await card(page, "price").boundingBox();
+    assert.ok(last!.y + last!.height <= first!.y + 1, "the details cover the end of the page");
+  });
+  const details = await card(page, "price").boundingBox();
 
   a.process.kill("SIGTERM");
   await once(a.process, "exit");
