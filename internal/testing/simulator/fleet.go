@@ -218,7 +218,7 @@ func (s *run) supervise(in *process) {
 		if s.tell("%s found no broker", in.name); !wasEnding && s.sleep(time.Second) {
 			s.start(in.application, in.dir)
 		}
-	case s.growth.explains(err):
+	case s.growth.explains(in, err, wasEnding):
 		s.restartAfterGrowth(in, err, wasEnding)
 	case s.has(switchMove) && err != nil && strings.Contains(err.Error(), "records wait there to be sorted"):
 		s.switchBack(in, err, wasEnding)

@@ -159,9 +159,11 @@ func (s *run) addPartitions() error {
 }
 
 // explains reports whether the growth may have ended an instance with an error.
-func (g *growth) explains(err error) bool {
+func (g *growth) explains(in *process, err error, wasEnding bool) bool {
 	_, isOfTopic := errors.AsType[*kolk.TopicError](err)
-	return g.isHandled.Load() && isOfTopic && strings.Contains(err.Error(), "partitions")
+	// Its last commit may come when the others have resumed.
+	isSlowToStop := wasEnding && !in.followsGrowth && !sleep(g.isDone, 0)
+	return (g.isHandled.Load() || isSlowToStop) && isOfTopic && strings.Contains(err.Error(), "partitions")
 }
 
 // restartAfterGrowth does what an orchestrator does with an instance that the growth has ended.
