@@ -257,8 +257,9 @@ func (p *repair) repairAll() bool {
 	p.sleep(upTo(p.r, time.Second, 20*time.Second))
 	app := p.shutDown()
 	p.twin.noteRepair(c)
-	p.recomputed = strings.Fields(restore[1])[0]
-	isRestored := p.check(p.restore(app, restore[1]))
+	restoreArgs := strings.ReplaceAll(restore[1], "'", "") // the directory of a repeated history has a # in it
+	p.recomputed = strings.Fields(restoreArgs)[0]
+	isRestored := p.check(p.restore(app, restoreArgs))
 	p.startUp(p.r, app)
 	return isRestored
 }
