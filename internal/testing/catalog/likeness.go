@@ -23,6 +23,8 @@ func (j *judge) likeness(n *node, ref *reference) likeness {
 	switch {
 	case n.getsAnyEmptyGroups(func(m *node) likeness { return j.likeness(m, ref) }):
 		return unlike
+	case !j.IsWatched() && n.follows((*node).mayCountOldRecords):
+		return unlike
 	case like == unlike || !j.getsSlowRecords(n):
 		return like
 	case j.isAlerted() || n.follows(j.mayDifferSilently):
@@ -31,6 +33,12 @@ func (j *judge) likeness(n *node, ref *reference) likeness {
 		return sameRows
 	}
 	return sameResults
+}
+
+// mayCountOldRecords reports whether timing decides if a record past the grace period is late at a
+// node. Its repartition topic is not sorted, so its clock can be behind the record's place.
+func (n *node) mayCountOldRecords() bool {
+	return n.getsOld && n.has(hasClock) && n.commutes() && n.isRemote && !n.updatesMatter()
 }
 
 // likenessInOrder is the likeness of a node whose records have all reached Kafka in time.
