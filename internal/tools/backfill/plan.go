@@ -349,7 +349,7 @@ func (p *Plan) findOutputs(ctx context.Context) error {
 		fed = append(fed, out.sinks...)
 	}
 	s.extendUpstream(p.job.Graph, slices.Concat(s.writers, fed))
-	p.Uncorrected = p.uncorrectedOutputs()
+	p.Uncorrected = p.uncorrectedOutputs(ctx)
 	return p.checkTopology(ctx, fed...)
 }
 

@@ -165,7 +165,7 @@ type Uncorrected struct {
 	Step string `json:"step"`
 }
 
-func (p *Plan) uncorrectedOutputs() (all []Uncorrected) {
+func (p *Plan) uncorrectedOutputs(ctx context.Context) (all []Uncorrected) {
 	s := p.scope
 	results := s.records.Downstream(nil, s.processors()...)
 	isTable := func(n *graph.Node) bool { return n.WrittenStore != "" && n.SendsUpdates() }
@@ -177,9 +177,11 @@ func (p *Plan) uncorrectedOutputs() (all []Uncorrected) {
 		if out == nil || out.Repartition || slices.Contains(s.downstream, sink) {
 			continue
 		}
-		u := Uncorrected{Name: cmp.Or(out.Name, sink.Label()), Step: p.c.Repairs.WrongFunction(p.job.Graph)}
+		u := Uncorrected{Name: cmp.Or(out.Name, sink.Label())}
 		if tables := filter(s.records.Upstream(isTable, sink), canBeNamed); len(tables) > 0 {
 			u.Step = fmt.Sprintf("name store %q too", tables[0].WrittenStore)
+		} else {
+			u.Step = p.c.Situation(ctx).WrongFunction(p.job.Graph)
 		}
 		if !slices.Contains(all, u) {
 			all = append(all, u)
