@@ -31,6 +31,9 @@ var acceptedRefusals = []acceptedRefusal{
 	{"only the user knows who writes a topic", "it asks where to resume", "the topology writes and reads"},
 	{"the savepoint is older than an erasure", "an erasure that it cannot repeat", ", after the savepoint, and "},
 	{"compaction has removed records", "it refuses if compaction has removed", "compaction may have removed"},
+	// The simulator gives its newest savepoint, even if that is from before a new store was filled.
+	{"the savepoint has a store without history", "with a savepoint from before the affected records",
+		"lacks history in the savepoint"},
 	{"the guarantee must change first", "switch to exactly-once first", "run the application exactly-once"},
 }
 
@@ -197,7 +200,7 @@ func (s *run) fillIn(x step) (args []string, lacking string) {
 	if operands[verb] != "" && lacksOperand && !slices.Contains(args, "--all") {
 		args = slices.Insert(args, 0, operands[verb])
 	}
-	values := map[string]string{"LABEL": "next", "SAVEPOINT": s.newestSavepoint(verb)}
+	values := map[string]string{"LABEL": "next", "SAVEPOINT": s.newestSavepoint(x)}
 	extras := x.by.situation.release.extras
 	if x.by.verb == backfillMove {
 		values["STORE"] = x.by.args[0]
@@ -213,13 +216,17 @@ func (s *run) fillIn(x step) (args []string, lacking string) {
 	return args, ""
 }
 
-// newestSavepoint returns the directory of the last one that a verb can use, or none. Only a
+// newestSavepoint returns the directory of the last one that a step can use, or none. Only a
 // restore takes one from before the inputs have changed, as docs/rescaling.md says.
-func (s *run) newestSavepoint(verb string) string {
-	now := s.situation()
+func (s *run) newestSavepoint(x step) string {
+	now, verb := s.situation(), verbOf(x.words)
+	mustFollowRestore := strings.Contains(x.by.text, "with a savepoint from after the last restore")
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range slices.Backward(s.savepoints) {
+		if mustFollowRestore && c.situation.replacings != now.replacings {
+			continue
+		}
 		if c.application == s.live && (c.situation.hasInputsOf(now) || verb == "savepoint restore") {
 			return c.args[0]
 		}
