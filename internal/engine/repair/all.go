@@ -53,7 +53,8 @@ func (s Situation) WrongFunction(g *graph.Graph) string {
 	case slices.ContainsFunc(WholeScope(g).Downstream, s.hasCorrectedState):
 		step = first + " --start SAVEPOINT` with a savepoint from after the last erasure"
 	case len(s.Cut) > 0:
-		step = first + " --start SAVEPOINT` with a savepoint from before the affected records"
+		step = first + " --start SAVEPOINT` with a savepoint from before the affected records, " +
+			"in which no store lacks history"
 	case !s.KnowsInputs:
 		step += ", with --start and an earlier savepoint if retention has removed input"
 	}

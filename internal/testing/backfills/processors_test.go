@@ -124,6 +124,18 @@ func TestWindowsDownstreamOfAProcessorAreRepaired(t *testing.T) {
 	}
 }
 
+func TestRepairOfAnotherOutputNeedsASavepointAfterRetention(t *testing.T) {
+	inWorld(t, "cut input", readingBills, func(w *world) {
+		w.isOrdered = true
+		w.begin(false)
+		w.traffic(30)
+		dir := w.savepoint()
+		w.traffic(6)
+		w.expire(2, 2)
+		w.exits(0, "backfill hours --start "+dir, "Output app.table is not corrected", "backfill --all --start SAVEPOINT")
+	})
+}
+
 // The savepoint has the processor's state, but neither the new store nor its repartition topic.
 func TestNewWindowsAfterAProcessorAreFilledFromASavepoint(t *testing.T) {
 	inWorld(t, "cut input", func(b build) {

@@ -32,8 +32,7 @@ var acceptedRefusals = []acceptedRefusal{
 	{"the savepoint is older than an erasure", "an erasure that it cannot repeat", ", after the savepoint, and "},
 	{"compaction has removed records", "it refuses if compaction has removed", "compaction may have removed"},
 	// The simulator gives its newest savepoint, even if that is from before a new store was filled.
-	{"the savepoint has a store without history", "with a savepoint from before the affected records",
-		"lacks history in the savepoint"},
+	{"the savepoint has a store without history", "in which no store lacks history", "lacks history in the savepoint"},
 	{"the guarantee must change first", "switch to exactly-once first", "run the application exactly-once"},
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -172,6 +173,7 @@ func (p *Plan) uncorrectedOutputs(ctx context.Context) (all []Uncorrected) {
 	canBeNamed := func(n *graph.Node) bool {
 		return isTable(n) && slices.Contains(results, n) && repair.CanBackfill(p.job.Graph, p.c.Repairs, n.WrittenStore)
 	}
+	repairAll := sync.OnceValue(func() string { return p.c.Situation(ctx).WrongFunction(p.job.Graph) })
 	for _, sink := range results {
 		out := s.Output[sink]
 		if out == nil || out.Repartition || slices.Contains(s.downstream, sink) {
@@ -181,7 +183,7 @@ func (p *Plan) uncorrectedOutputs(ctx context.Context) (all []Uncorrected) {
 		if tables := filter(s.records.Upstream(isTable, sink), canBeNamed); len(tables) > 0 {
 			u.Step = fmt.Sprintf("name store %q too", tables[0].WrittenStore)
 		} else {
-			u.Step = p.c.Situation(ctx).WrongFunction(p.job.Graph)
+			u.Step = repairAll()
 		}
 		if !slices.Contains(all, u) {
 			all = append(all, u)
