@@ -23,7 +23,8 @@ func (j *judge) likeness(n *node, ref *reference) likeness {
 	switch {
 	case n.getsAnyEmptyGroups(func(m *node) likeness { return j.likeness(m, ref) }):
 		return unlike
-	case !j.IsWatched() && n.follows((*node).mayCountOldRecords):
+	// The records of a watched case keep to its delay, or it has a slow producer.
+	case !j.IsWatched() && ref.anyOrder[n.output()] && n.follows((*node).mayCountOldRecords):
 		return unlike
 	case like == unlike || !j.getsSlowRecords(n):
 		return like
@@ -36,7 +37,7 @@ func (j *judge) likeness(n *node, ref *reference) likeness {
 }
 
 // mayCountOldRecords reports whether timing decides if a record past the grace period is late at a
-// node. Its repartition topic is not sorted, so its clock can be behind the record's place.
+// node whose repartition topic is not sorted. Its clock can be behind the record's place.
 func (n *node) mayCountOldRecords() bool {
 	return n.getsOld && n.has(hasClock) && n.commutes() && n.isRemote && !n.updatesMatter()
 }

@@ -162,8 +162,9 @@ func (s *run) addPartitions() error {
 func (g *growth) explains(in *process, err error, wasEnding bool) bool {
 	_, isOfTopic := errors.AsType[*kolk.TopicError](err)
 	// Its last commit may come when the others have resumed.
-	isSlowToStop := wasEnding && !in.followsGrowth && !sleep(g.isDone, 0)
-	return (g.isHandled.Load() || isSlowToStop) && isOfTopic && strings.Contains(err.Error(), "partitions")
+	isSlowToStop := wasEnding && !in.followsGrowth && !sleep(g.isDone, 0) && !g.IsGlobal && isOfTopic &&
+		strings.Contains(err.Error(), "it has grown")
+	return isSlowToStop || g.isHandled.Load() && isOfTopic && strings.Contains(err.Error(), "partitions")
 }
 
 // restartAfterGrowth does what an orchestrator does with an instance that the growth has ended.
