@@ -41,9 +41,10 @@ import (
 //
 // A window or timeout is due once any partition that feeds its operator has passed that time. A
 // table that is only looked up on the way does not count. A record that is further behind than the
-// grace period is late, except that a count or an aggregate with AnyOrder may still take it behind
-// a repartition topic. If all tasks run and keep up, a result that is due comes within 15 seconds
-// for each operator that holds it. maxDelay and a longer commit interval add to that.
+// grace period is late. Only a count or an aggregate with AnyOrder that follows a repartition topic
+// may still include it, so there two runs can differ. If all tasks run and keep up, a result that
+// is due comes within 15 seconds for each operator that holds it. maxDelay and a longer commit
+// interval add to that.
 //
 // Among records of the same millisecond, rows of tables come first, and then topic name and
 // partition decide. Do not depend on that, because a deploy that adds or removes an input can
