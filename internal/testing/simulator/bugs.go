@@ -257,7 +257,7 @@ func (p *repair) repairAll() bool {
 	p.sleep(upTo(p.r, time.Second, 20*time.Second))
 	app := p.shutDown()
 	p.twin.noteRepair(c)
-	restoreArgs := strings.ReplaceAll(restore[1], "'", "") // the directory of a repeated history has a # in it
+	restoreArgs := quoted.ReplaceAllString(restore[1], "$1") // the directory of a repeated history has a # in it
 	p.recomputed = strings.Fields(restoreArgs)[0]
 	isRestored := p.check(p.restore(app, restoreArgs))
 	p.startUp(p.r, app)
@@ -447,3 +447,6 @@ func (c *Coverage) Uncorrected() error {
 	}
 	return nil
 }
+
+// quoted is a first argument in the quotes of a shell.
+var quoted = regexp.MustCompile(`^'([^' ]+)'`)

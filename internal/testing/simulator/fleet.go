@@ -34,6 +34,7 @@ type process struct {
 	*apptest.Instance
 	name, application, dir string
 	isEnding, isKilled     atomic.Bool
+	stopsAfterGrowth       atomic.Bool // its stop has begun when the growth was over
 	release                *release
 	hooks                  catalog.Hooks
 	followsGrowth          bool                     // it has started after an input has grown
@@ -238,6 +239,7 @@ func (s *run) end(in *process, isKilled bool) bool {
 	if in.isEnding.Swap(true) {
 		return false
 	}
+	in.stopsAfterGrowth.Store(s.growth.isOver())
 	s.collectAlerts(in, in.App)
 	if in.isKilled.Store(isKilled); isKilled {
 		s.tell("%s is killed", in.name)

@@ -158,12 +158,15 @@ func (s *run) addPartitions() error {
 	return nil
 }
 
+// isOver reports whether the application has resumed after the growth.
+func (g *growth) isOver() bool { return !sleep(g.isDone, 0) && !g.isHandled.Load() }
+
 // explains reports whether the growth may have ended an instance with an error.
 func (g *growth) explains(in *process, err error, wasEnding bool) bool {
 	_, isOfTopic := errors.AsType[*kolk.TopicError](err)
 	// Its last commit may come when the others have resumed.
-	isSlowToStop := wasEnding && !in.followsGrowth && !sleep(g.isDone, 0) && !g.IsGlobal && isOfTopic &&
-		strings.Contains(err.Error(), "it has grown")
+	isSlowToStop := wasEnding && !in.followsGrowth && !in.stopsAfterGrowth.Load() && !sleep(g.isDone, 0) &&
+		!g.IsGlobal && isOfTopic && strings.Contains(err.Error(), "it has grown")
 	return isSlowToStop || g.isHandled.Load() && isOfTopic && strings.Contains(err.Error(), "partitions")
 }
 

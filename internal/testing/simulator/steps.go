@@ -31,8 +31,6 @@ var acceptedRefusals = []acceptedRefusal{
 	{"only the user knows who writes a topic", "it asks where to resume", "the topology writes and reads"},
 	{"the savepoint is older than an erasure", "an erasure that it cannot repeat", ", after the savepoint, and "},
 	{"compaction has removed records", "it refuses if compaction has removed", "compaction may have removed"},
-	// The simulator gives its newest savepoint, even if that is from before a new store was filled.
-	{"the savepoint has a store without history", "in which no store lacks history", "lacks history in the savepoint"},
 	{"the guarantee must change first", "switch to exactly-once first", "run the application exactly-once"},
 }
 
@@ -58,6 +56,16 @@ func (x situation) hasInputsOf(later situation) bool {
 	}
 	hasSameCounts := x.hasGrown == later.hasGrown && x.release.repartitions == later.release.repartitions
 	return hasSameCounts && !slices.ContainsFunc(later.release.extras, isAdded)
+}
+
+// refusalsOfNewStores has one for each store that a deploy has added. The simulator gives its newest
+// savepoint, even if that is from before such a store was filled.
+func (x situation) refusalsOfNewStores() (all []acceptedRefusal) {
+	for _, e := range x.release.extras {
+		all = append(all, acceptedRefusal{"the savepoint has a store without history", "in which no store lacks history",
+			fmt.Sprintf("store %q lacks history in the savepoint", e.Name)})
+	}
+	return all
 }
 
 // replacingVerbs change where the state of an application comes from.
@@ -178,7 +186,7 @@ func (s *run) follow(x step) (outcome string) {
 	if c.code == 0 || isVerdict {
 		return "accepted"
 	}
-	for _, a := range acceptedRefusals {
+	for _, a := range slices.Concat(acceptedRefusals, x.by.situation.refusalsOfNewStores()) {
 		if c.code == verbs.Negative && strings.Contains(x.by.text, a.announced) && strings.Contains(c.text, a.cause) {
 			return "refused, because " + a.why
 		}
