@@ -28,7 +28,11 @@ func (s rawSerde[T]) WrappedSerde() any { return s.of }
 
 func (s rawSerde[T]) String() string                         { return "buffer(" + serde.Name(s.of) + ")" }
 func (s rawSerde[T]) Encode(dst []byte, v T) ([]byte, error) { return append(dst, v...), nil }
-func (s rawSerde[T]) Decode(src []byte) (T, error)           { return T(append([]byte{}, src...)), nil }
+
+func (s rawSerde[T]) Decode(src []byte) (T, error) {
+	v, err := serde.Bytes().Decode(src)
+	return T(v), err
+}
 
 // Waiting returns the layout of a key-value store of records that wait, in the order of a time or a
 // number. key and value are the serdes of the records.
