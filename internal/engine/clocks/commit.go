@@ -13,7 +13,7 @@ func (cs *Clocks) BeforeStart(input int, m *meta.Meta) (trusted int64) {
 func (cs *Clocks) Start(input int, m *meta.Meta, hasBegun bool) {
 	cs.agenda.startClocks(input, m, hasBegun)
 	cs.limits.readMarks(input, m)
-	cs.places.noteUnorderedPast(input, m)
+	cs.places.noteOtherOrder(input, m)
 	cs.agenda.readSteps(input, m)
 	cs.limits.bindLimits()
 	cs.agenda.expireByClocks()

@@ -30,12 +30,12 @@ type places struct {
 
 func (pl *places) open(h *host, s *sources, a *agenda) {
 	*pl = places{host: h, sources: s, agenda: a}
+	pl.disorderedAt = pl.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.Order.Disorder })
 	if !pl.isOrdered {
 		return
 	}
 	pl.sorted = pl.env.Plan.SortedTopics(pl.sub, pl.env.App)
 	pl.hasSetBack = pl.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.Order.SetsBack })
-	pl.disorderedAt = pl.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.Order.Disorder })
 }
 
 // forgetPlace is called whenever the operators are built.

@@ -3,11 +3,12 @@ package clocks
 import "github.com/kolkstreams/kolk/internal/engine/meta"
 
 // A replay must know whether the application has kept to the order of the log. This file looks for
-// times in which it ran without ordering.
+// times in which it went by another order than this build.
 
-// noteUnorderedPast is called with the committed offset of each input.
-func (pl *places) noteUnorderedPast(input int, m *meta.Meta) {
-	if pl.hasPlaces(input) && m.PartitionTime >= 0 && !m.IsOrdered() {
+// noteOtherOrder is called with the committed offset of each input.
+func (pl *places) noteOtherOrder(input int, m *meta.Meta) {
+	wasUnordered, wasSorted := pl.hasPlaces(input) && !m.IsOrdered(), !pl.isOrdered && m.Sorting.IsSorted
+	if m.PartitionTime >= 0 && (wasUnordered || wasSorted) {
 		pl.noteDisorder()
 	}
 }

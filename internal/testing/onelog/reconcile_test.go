@@ -16,6 +16,7 @@ import (
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
 )
 
 // sendPast sends a log so that it begins an hour ago.
@@ -154,6 +155,54 @@ func TestReconcileExcusesTheTimeBeforeOrdered(t *testing.T) {
 		w.start(kolk.Config{}, ordered(pricedOrders))
 		w.trade(nil, 2, second)
 		w.verb(verbs.CannotTell, ordered(pricedOrders), "reconcile")
+	})
+}
+
+func TestReconcileExcusesTheTimeInWhichAnInputWasSorted(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		last := func(b *topology.Builder) {
+			b.Stream(in).GroupByKey().Reduce("last", few, func(_, e event) event { return e }).
+				MapValues(func(e event) string { return e.Kind }).To(out)
+		}
+		r := w.start(kolk.Config{}, func(b *topology.Builder) {
+			*b = *topology.NewStrict(2 * second)
+			b.DefaultJSON()
+			last(b)
+		})
+		w.send(in, event{ID: "a", Kind: "later"}, event{ID: "a", Kind: "earlier", At: time.Now().Add(-second)})
+		w.Wait(30 * second)
+		w.expect("a=earlier", "a=later")
+		w.OK(r.Stop())
+		w.start(kolk.Config{}, last)
+		w.send(in, event{ID: "b", Kind: "only"})
+		w.Wait(3 * second)
+		w.verb(verbs.CannotTell, last, "reconcile")
+	})
+}
+
+// The application and the recomputation each drop one record as late, and not the same.
+func TestReconcileDoesNotTrustEqualTotalsAfterASwitchOfOrder(t *testing.T) {
+	inWorld(t, 2, func(w *world) {
+		count := func(b *topology.Builder) {
+			finals(b.Stream(in).GroupBy(byRef, topology.Partitions(1)).Windowed(window.Tumbling(minute).Grace(0)).Count("n"))
+		}
+		send := func(partition int, ref string, at time.Duration) {
+			w.send(in, event{ID: keyIn("k", partition, 2), Ref: ref, At: w.at(at - hour)})
+		}
+		send(0, "new", 10*minute)
+		send(0, "taken", second) // the other partition keeps the clock back
+		send(1, "first", 0)
+		r := w.start(kolk.Config{}, count)
+		w.Wait(30 * second)
+		send(1, "dropped", 2*second)
+		w.Wait(3 * second)
+		w.expect("first=31T23:00:00 1", "taken=31T23:00:00 1")
+		w.OK(r.Stop())
+		w.start(kolk.Config{}, ordered(count))
+		send(0, "new", 20*minute)
+		send(1, "new", 20*minute)
+		w.Wait(30 * second)
+		w.verb(verbs.CannotTell, ordered(count), "reconcile")
 	})
 }
 

@@ -38,10 +38,14 @@ func (j *Job) Live() (o local.Order) {
 
 // HasKeptOrder reports whether a task has gone by the log since a time.
 func HasKeptOrder(m meta.Meta, since time.Time) bool {
-	at, hasDeviated := m.Marked().Order.Disorder.Get()
-	isRecent := hasDeviated && at >= since.UnixMilli()-meta.ClockSkew
 	hasPlaces := m.IsOrdered() || m.PartitionTime < 0 // a partition without records has none
-	return hasPlaces && !m.Marked().LacksTimes && !isRecent
+	return hasPlaces && !m.Marked().LacksTimes && !HasDeviated(m, since)
+}
+
+// HasDeviated reports whether a task has noted since a time that it went by another order.
+func HasDeviated(m meta.Meta, since time.Time) bool {
+	at, isNoted := m.Marked().Order.Disorder.Get()
+	return isNoted && at >= since.UnixMilli()-meta.ClockSkew
 }
 
 // IsRacy reports whether the log leaves open in which order records reach some nodes.

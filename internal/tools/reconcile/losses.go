@@ -40,6 +40,9 @@ func (w *witness) doubtLosses(lost []taskLosses, at recompute.Position) {
 	committed := w.byTask(at)
 	for _, t := range lost {
 		for _, l := range t.losses {
+			if w.mayHaveLostOthers(committed[t.id], l) {
+				w.doubtOrder(l.Node)
+			}
 			if !w.hasLostMore(committed[t.id], t, l) || !w.mayLag(l.Node) {
 				continue
 			}
@@ -58,6 +61,13 @@ func (f *facts) hasLostMore(committed []meta.Meta, than taskLosses, l drops.Loss
 	parted := f.Copied.UnixMilli() - meta.ClockSkew // both versions have the drops before that
 	return slices.Contains(timedLosses, processor.Reason(l.Reason)) &&
 		totalOf(l, parted, committed...) > totalOf(l, 0, meta.Meta{Remarks: than.totals})
+}
+
+// mayHaveLostOthers reports whether a task of the application and the recomputation both have late
+// records, and went by different orders. A total then hides drops behind records that it has taken.
+func (w *witness) mayHaveLostOthers(committed []meta.Meta, l drops.Loss) bool {
+	return l.Reason == string(processor.Late) && l.Lost > 0 && totalOf(l, 0, committed...) > 0 &&
+		w.followsDeviation(w.upstream(l.Node))
 }
 
 // mayLag reports whether records of several origins meet at a node, and the log still has all that

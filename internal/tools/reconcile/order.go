@@ -2,7 +2,9 @@ package reconcile
 
 import (
 	"fmt"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/clocks"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -165,7 +167,7 @@ func (v *view) dependsOnOrder(n *graph.Node) bool {
 		return true
 	}
 	if !v.isRacy(up) { // other partitions still nudge its clock, and no recomputation shows when
-		return v.hasClock(n) && up.has(func(m *graph.Node) bool { return v.ends[m].isDeviation })
+		return v.hasClock(n) && v.followsDeviation(up)
 	}
 	return v.mindsOrder(n) && v.hasRacyUpdates(up) && !v.awaitsDelayed(n)
 }
@@ -226,12 +228,38 @@ func (v *view) doubtLastEvents(t *target) []doubt {
 }
 
 // hasKeptOrder reports whether a task has gone by the log since the start of the comparison.
-func (f *facts) hasKeptOrder(m meta.Meta) bool {
-	since := f.Copied
+func (f *facts) hasKeptOrder(m meta.Meta) bool { return recompute.HasKeptOrder(m, f.comparedSince()) }
+
+func (f *facts) comparedSince() time.Time {
 	if f.Start != nil {
-		since = f.Start.Created
+		return f.Start.Created
 	}
-	return recompute.HasKeptOrder(m, since)
+	return f.Copied
+}
+
+// doubtSortedPast is for a build of NewUnordered. Even the order of one partition is open if an
+// earlier build has sorted it.
+func (v *view) doubtSortedPast() {
+	if v.graph.IsOrdered || !v.is(withLog) {
+		return
+	}
+	const next = "an earlier build went by event time, so give --start a savepoint from at least a minute after the switch"
+	needsOrder := func(n *graph.Node) bool { return n.Order != graph.AnyOrder }
+	for _, p := range slices.SortedFunc(maps.Keys(v.after), byName) {
+		if !recompute.HasDeviated(v.after[p].Meta, v.comparedSince()) {
+			continue
+		}
+		for _, in := range v.Sub[v.inputs[p.Topic].Node].Inputs { // only one offset of a task has the mark
+			for _, n := range filter(v.Downstream(needsOrder, in.Node), needsOrder) {
+				v.raise(openOrder, n, n.Label(), next)
+			}
+		}
+	}
+}
+
+// followsDeviation reports whether a task on the way to some nodes has not kept to event-time order.
+func (v *view) followsDeviation(up nodes) bool {
+	return up.has(func(n *graph.Node) bool { return v.ends[n].isDeviation })
 }
 
 // isDecided reports whether the log also decides which records are late on the way to some nodes,

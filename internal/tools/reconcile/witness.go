@@ -309,6 +309,7 @@ func (w *witness) conclude() {
 	w.doubtAhead(w.after)
 	w.doubtAhead(w.rival)
 	w.doubtOperators()
+	w.doubtSortedPast()
 	for _, n := range w.read {
 		w.records += n
 	}
