@@ -354,10 +354,9 @@ func (anyOrderOption) use_Partitions_Shared_or_HotKeys_here() {}
 //
 //	orders.GroupBy(byCustomer, topology.AnyOrder()).Reduce("spent", store.FiniteKeys(100_000), add)
 //
-// The updates on the way to the last value can differ between live traffic and a replay. So can
-// whether a record past the grace period still counts. kolk cannot check that the function
-// commutes. Before a deploy adds AnyOrder, stop the producers and let the application process all
-// its input.
+// The updates on the way to the last value can differ between live traffic and a replay. kolk
+// cannot check that the function commutes. Before a deploy adds AnyOrder, stop the producers and
+// let the application process all its input.
 func AnyOrder() GroupOption { return anyOrderOption{} }
 
 // settings are the combined options of one operator.

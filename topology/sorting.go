@@ -20,8 +20,11 @@ type ordering struct {
 	folds bool
 	// cutsSessions is set for sessions with MaxLength, where order decides which records are together.
 	cutsSessions bool
-	source       *topicSource // of a user's topic
-	sorting      graph.Sorting
+	// needsClockInPlace is set for sessions, sliding windows and slices. They can take a record
+	// that is past its grace period in part, and that depends on the records before it.
+	needsClockInPlace bool
+	source            *topicSource // of a user's topic
+	sorting           graph.Sorting
 	// sortedBy is the sorting topic that a source reads in place of its own, and copier the source
 	// that fills it. Keys stay in their partitions, so all else that the node says of them holds.
 	sortedBy *graph.Topic
@@ -246,8 +249,10 @@ func (x *orderNeeds) takesAnyOrder(src *node) bool {
 		isOutput := n.kind == sinkNode && !n.topic.Repartition
 		return isOutput || n.keepsState() && !commutes(n)
 	}
+	needsClockInPlace := func(n *node) bool { return n.needsClockInPlace }
 	before := x.reach(commutes, src)
 	return slices.ContainsFunc(before, commutes) && !slices.ContainsFunc(before, showsOrder) &&
+		!slices.ContainsFunc(x.reach(nowhere, src), needsClockInPlace) &&
 		len(x.dependents(src, nowhere)) == 0
 }
 

@@ -39,12 +39,10 @@ import (
 // go to scratch files, which du does not show. After a long restore, those can be as large as the
 // lag of the instance's repartition partitions.
 //
-// A window or timeout is due once any partition that feeds its operator has passed that time. A
-// table that is only looked up on the way does not count. A record that is further behind than the
-// grace period is late. Only a count or an aggregate with AnyOrder that follows a repartition topic
-// may still include it, so there two runs can differ. If all tasks run and keep up, a result that
-// is due comes within 15 seconds for each operator that holds it. maxDelay and a longer commit
-// interval add to that.
+// A window or timeout is due once any partition that feeds its operator has passed that time, so a
+// record that is further behind than the grace period is always late. A table that is only looked
+// up on the way does not count. If all tasks run and keep up, a result that is due comes within
+// 15 seconds for each operator that holds it. maxDelay and a longer commit interval add to that.
 //
 // Among records of the same millisecond, rows of tables come first, and then topic name and
 // partition decide. Do not depend on that, because a deploy that adds or removes an input can

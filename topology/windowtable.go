@@ -5,6 +5,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/window"
@@ -61,6 +62,7 @@ func windowTableOf[K comparable, V any](
 	t.kept.rows = rows
 	rows.spans.describe(at.run)
 	_, at.cutsSessions = rows.spans.s.Limit()
+	at.needsClockInPlace = rows.spans.session || rows.spans.isSliced || rows.spans.w.Kind() == span.Sliding
 	t.info.lag.deletes = rows.spans.s.Gap()
 	t.result = func() *typedNode[window.Key[K], V] {
 		if t.kept.final == nil {

@@ -60,6 +60,16 @@ func (o *WindowOutput[K, A]) observe(r *engine.Rec) (closed int64) {
 	return closed
 }
 
+// closedFor is observe for windows with fixed bounds. It also counts those as closed that are over
+// at the place of the record, although they still wait for earlier records of other tasks.
+func (o *WindowOutput[K, A]) closedFor(r *engine.Rec) int64 {
+	closed := o.observe(r)
+	if r.LagsBehind == 0 { // in all other inputs, the clock goes to the place first
+		return closed
+	}
+	return max(closed, span.Sub(o.task.Clocks().LagsBehind(), o.delay))
+}
+
 // windowUpdated is called when a window has received a value.
 func (o *WindowOutput[K, A]) windowUpdated(end int64) {
 	if o.final != nil {
@@ -183,7 +193,7 @@ func AggregateWindows[K comparable, V, A any](
 			noKeys.Drop(r)
 			return
 		}
-		closed := w.observe(r)
+		closed := w.closedFor(r)
 		start, advance, count := w.Spec.Starts(r.Time)
 		u.fingerprint = 0
 		if u.continues {

@@ -3,6 +3,7 @@ package clocks
 import (
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/order"
@@ -22,10 +23,11 @@ type places struct {
 	hasSetBack   *int64
 	disorderedAt *int64 // see meta.Order.Disorder
 
-	sorted  []string // the sorted topics that the task writes
-	stamper order.Stamper
-	headers []input.Header
-	header  []byte
+	sorted     []string // the sorted topics that the task writes
+	inAnyOrder []string // and the topics that take any order
+	stamper    order.Stamper
+	headers    []input.Header
+	header     []byte
 }
 
 func (pl *places) open(h *host, s *sources, a *agenda) {
@@ -35,6 +37,7 @@ func (pl *places) open(h *host, s *sources, a *agenda) {
 		return
 	}
 	pl.sorted = pl.env.Plan.SortedTopics(pl.sub, pl.env.App)
+	pl.inAnyOrder = pl.env.Plan.TopicsInAnyOrder(pl.sub, pl.env.App)
 	pl.hasSetBack = pl.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.Order.SetsBack })
 }
 
@@ -53,12 +56,41 @@ func (pl *places) noteSetBack() { *pl.hasSetBack = 1 }
 // noteDisorder says that a record was not processed in the order of the log.
 func (pl *places) noteDisorder() { *pl.disorderedAt = pl.env.Wall() }
 
-// stamped returns the headers for a record to a topic, with the stamp if that is sorted. They are
-// valid until the next call.
+// lagsBehind returns the place of the present record if that has the time at, and is further behind
+// its place than the delay. Else it returns 0. No other record can be late in a topic that takes
+// any order: Build sorts the topic if a grace period is shorter than the delay.
+func (pl *places) lagsBehind(at int64) int64 {
+	r := pl.current.Rec()
+	// Records that were held or set back are behind their places by design.
+	if !r.IsInput() || *pl.hasSetBack > 0 {
+		return 0
+	}
+	in, place := pl.sub.Inputs[r.Input], r.LagsBehind
+	if in.Delay <= graph.MaybeTimers { // else the record may have been held in a task upstream
+		place = max(place, pl.stamper.Watermark())
+	}
+	if place-in.MaxDelay <= at {
+		return 0
+	}
+	return place
+}
+
+// stamped returns the headers for a record to a topic, with a stamp if its reader needs one. They
+// are valid until the next call.
 func (pl *places) stamped(topic string, at, notBefore int64, headers []input.Header) []input.Header {
-	if !slices.Contains(pl.sorted, topic) {
+	if slices.Contains(pl.sorted, topic) {
+		return pl.withStamp(headers, pl.sortedStamp(at, notBefore))
+	}
+	place := pl.lagsBehind(at)
+	if place == 0 || notBefore > 0 || !slices.Contains(pl.inAnyOrder, topic) {
 		return headers
 	}
+	// After a deploy, the reader may sort the topic. The records around this one have no places.
+	return pl.withStamp(headers, order.Stamp{Place: order.Place{Time: place}, Flags: order.Lagging | order.Inexact})
+}
+
+// sortedStamp returns the stamp for a record to a sorted topic.
+func (pl *places) sortedStamp(at, notBefore int64) order.Stamp {
 	var s order.Stamp
 	switch reached := max(pl.agenda.streamTime, *pl.agenda.nudged); {
 	case pl.current.Rec().Input >= 0:
@@ -68,13 +100,17 @@ func (pl *places) stamped(topic string, at, notBefore int64, headers []input.Hea
 	default:
 		s = pl.stamper.OfClock(at, reached)
 	}
-	s.Writer = pl.env.Partition
 	if notBefore > 0 {
 		s.Defer(notBefore)
 	}
 	if *pl.hasSetBack > 0 {
 		s.Flags |= order.SetBack
 	}
+	return s
+}
+
+func (pl *places) withStamp(headers []input.Header, s order.Stamp) []input.Header {
+	s.Writer = pl.env.Partition
 	pl.header = s.Append(pl.header[:0])
 	pl.headers = append(append(pl.headers[:0], headers...), input.Header{Key: order.Header, Value: pl.header})
 	return pl.headers

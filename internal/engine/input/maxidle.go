@@ -213,7 +213,7 @@ func (qs *Queues) IsPacedByMaxIdle(now int64) bool {
 func (qs *Queues) BeginResults(input int, stamper *order.Stamper) {
 	q := &qs.all[input]
 	s := q.headStamp()
-	flags := s.Flags
+	flags := s.Flags &^ order.Lagging
 	if q.in.Disorder == 0 { // it is sorted now, so its results keep their order
 		flags &^= order.Unsorted | order.OldRow
 	}

@@ -143,8 +143,8 @@ func (qs *Queues) Add(input int, recs []Record, position, end int64) error {
 	q.recs = append(q.recs, recs...)
 	for i := range recs {
 		r := &q.recs[len(q.recs)-len(recs)+i]
-		if len(r.Headers) > 0 && q.in.Repartition { // its writer may have had ordering
-			takeStamp(r)
+		if len(r.Headers) > 0 && q.in.Repartition {
+			r.takeLag()
 		}
 		if q.in.TakesSentTimes {
 			r.TakeSentTime(q.in.Name)

@@ -21,17 +21,31 @@ type Record struct {
 	Headers    []Header
 	Time       int64 // ms
 	Offset     int64
+	// LagsBehind is the time of the place of a record that is order.Lagging, or 0. A queue sets it.
+	LagsBehind int64
 }
 
 // LooksLikeSeconds reports whether an event time would be between 1998 and 2054 if it were seconds.
 // As milliseconds it is in January 1970. Smaller times are usually made up on purpose.
 func LooksLikeSeconds(at int64) bool { return 900_000_000 <= at && at < 2_678_400_000 }
 
-// RemoveStamp removes the header with the place from a record of a repartition topic, and returns
-// its flags.
+// RemoveStamp prepares a record for a repartition topic that is not sorted, and returns the flags
+// of its stamp. The header stays only if it is order.Lagging.
 func (r *Record) RemoveStamp() order.Flags {
+	headers := r.Headers
 	s, _ := takeStamp(r)
+	if s.Flags&order.Lagging != 0 {
+		r.Headers = headers
+	}
 	return s.Flags
+}
+
+// takeLag is takeStamp for a topic that is not sorted. It sets LagsBehind.
+func (r *Record) takeLag() {
+	s, hasStamp := takeStamp(r)
+	if hasStamp && s.Flags&order.Lagging != 0 {
+		r.LagsBehind = s.Time
+	}
 }
 
 // takeStamp removes the header with the stamp from a record of a repartition topic.

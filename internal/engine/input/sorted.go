@@ -62,6 +62,9 @@ func (qs *Queues) addSorted(q *queue, recs []Record) error {
 		if !hasStamp || !isNeeded {
 			s = nil
 		}
+		if !q.in.IsSorted && stamp.Flags&order.Lagging != 0 {
+			r.Headers = recs[i].Headers // for showHead
+		}
 		q.payload = r.appendPayload(q.payload[:0])
 		waiting := q.sorted.Len()
 		qs.failed = q.sorted.Push(r.Offset, s, q.payload)
@@ -131,6 +134,9 @@ func (qs *Queues) showHead(q *queue) {
 	if e, payload := q.sorted.Head(); q.len() == 0 || q.recs[0].Offset != e.At {
 		q.recs, q.known = append(q.recs[:0], recordOf(e.At, payload)), false
 		q.idleSince, q.quietSince = -1, -1
+		if !q.in.IsSorted {
+			q.recs[0].takeLag()
+		}
 		if q.in.Sorts != nil {
 			q.origin = q.takeOrigin(&q.recs[0], &e.Stamp)
 		}

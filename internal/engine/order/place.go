@@ -103,6 +103,9 @@ const (
 	// OldRow is set by a restore if a later row of the key had gone first, so that tables skip this
 	// one. The new offsets no longer show that.
 	OldRow
+	// Lagging is set in a topic that takes any order. Only a record that is further behind its place
+	// than the delay has a stamp there, by which windows decide whether it is late.
+	Lagging
 )
 
 // IsWatermark reports whether clocks may go to the time of a place with these flags.
@@ -169,6 +172,14 @@ func (s *Stamper) Begin(cause *Place, f Flags, waited int32) {
 
 // Time returns that of the place of that record.
 func (s *Stamper) Time() int64 { return s.cause.Time }
+
+// Watermark returns Time if clocks may go there, or else Beginning.
+func (s *Stamper) Watermark() int64 {
+	if !s.cause.IsWatermark() || s.cause.Flags&SetBack != 0 {
+		return Beginning
+	}
+	return s.cause.Time
+}
 
 // OfRecord returns the stamp for the next result of that record.
 func (s *Stamper) OfRecord() Stamp {

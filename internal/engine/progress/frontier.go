@@ -228,9 +228,18 @@ func (p *Plan) sortedWith(s *graph.Sub) []*graph.Sub {
 func (p *Plan) TouchesSorted(s *graph.Sub) bool { return len(p.sortedWith(s)) > 1 }
 
 // SortedTopics returns the full names of the sorted topics that a sub-topology writes.
-func (p *Plan) SortedTopics(s *graph.Sub, app string) (names []string) {
+func (p *Plan) SortedTopics(s *graph.Sub, app string) []string {
+	return p.topicsTo(s, app, func(in *graph.Input) bool { return in.IsSorted })
+}
+
+// TopicsInAnyOrder is SortedTopics for those with graph.Sorting.TakesAnyOrder.
+func (p *Plan) TopicsInAnyOrder(s *graph.Sub, app string) []string {
+	return p.topicsTo(s, app, func(in *graph.Input) bool { return in.TakesAnyOrder })
+}
+
+func (p *Plan) topicsTo(s *graph.Sub, app string, isWanted func(*graph.Input) bool) (names []string) {
 	for _, out := range s.Outputs {
-		if slices.ContainsFunc(p.flow.After[out.Node], func(n *graph.Node) bool { return p.flow.Input[n].IsSorted }) {
+		if slices.ContainsFunc(p.flow.After[out.Node], func(n *graph.Node) bool { return isWanted(p.flow.Input[n]) }) {
 			names = append(names, out.Full(app))
 		}
 	}

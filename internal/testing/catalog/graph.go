@@ -51,9 +51,7 @@ func (c *Case) exceptedOutputs(top *topology.Topology, exceptions []graph.OrderE
 // exceptionsOf returns a reference without results, with the exceptions of a topology.
 func (c *Case) exceptionsOf(top *topology.Topology) *reference {
 	excepted := c.exceptedOutputs(top, graph.GraphOf(top).OrderExceptions())
-	return &reference{results: map[string][]result{}, excepted: excepted,
-		unsorted: outputsOfInputs(top, (*graph.Input).ClosesCycle),
-		anyOrder: outputsOfInputs(top, func(in *graph.Input) bool { return in.TakesAnyOrder })}
+	return &reference{results: map[string][]result{}, excepted: excepted, unsorted: unsortedOutputs(top)}
 }
 
 // harmfulExceptionsOf is exceptionsOf without the nodes that plan calls right although their
@@ -61,17 +59,16 @@ func (c *Case) exceptionsOf(top *topology.Topology) *reference {
 func (c *Case) harmfulExceptionsOf(top *topology.Topology) *reference {
 	isCovered := !slices.ContainsFunc(c.nodes, func(n *node) bool { return n.uses("short history") })
 	exceptions := graph.GraphOf(top).HarmfulExceptions(func(*graph.Node) bool { return isCovered })
-	return &reference{excepted: c.exceptedOutputs(top, exceptions),
-		unsorted: outputsOfInputs(top, (*graph.Input).ClosesCycle)}
+	return &reference{excepted: c.exceptedOutputs(top, exceptions), unsorted: unsortedOutputs(top)}
 }
 
-// outputsOfInputs returns the topics downstream of some inputs.
-func outputsOfInputs(top *topology.Topology, isNamed func(*graph.Input) bool) map[string]bool {
-	named := map[*graph.Node]bool{}
+// unsortedOutputs returns the topics downstream of the repartition topics that close cycles.
+func unsortedOutputs(top *topology.Topology) map[string]bool {
+	closesCycle := map[*graph.Node]bool{}
 	for _, in := range graph.GraphOf(top).Inputs() {
-		named[in.Node] = isNamed(in)
+		closesCycle[in.Node] = in.ClosesCycle()
 	}
-	return outputsBehind(top, func(n *graph.Node) bool { return named[n] })
+	return outputsBehind(top, func(n *graph.Node) bool { return closesCycle[n] })
 }
 
 // outputsBehind returns the topics that the results of some nodes reach.

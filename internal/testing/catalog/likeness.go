@@ -23,9 +23,6 @@ func (j *judge) likeness(n *node, ref *reference) likeness {
 	switch {
 	case n.getsAnyEmptyGroups(func(m *node) likeness { return j.likeness(m, ref) }):
 		return unlike
-	// The records of a watched case keep to its delay, or it has a slow producer.
-	case !j.IsWatched() && ref.anyOrder[n.output()] && n.follows((*node).mayCountOldRecords):
-		return unlike
 	case like == unlike || !j.getsSlowRecords(n):
 		return like
 	case j.isAlerted() || n.follows(j.mayDifferSilently):
@@ -34,12 +31,6 @@ func (j *judge) likeness(n *node, ref *reference) likeness {
 		return sameRows
 	}
 	return sameResults
-}
-
-// mayCountOldRecords reports whether timing decides if a record past the grace period is late at a
-// node whose repartition topic is not sorted. Its clock can be behind the record's place.
-func (n *node) mayCountOldRecords() bool {
-	return n.getsOld && n.has(hasClock) && n.commutes() && n.isRemote && !n.updatesMatter()
 }
 
 // likenessInOrder is the likeness of a node whose records have all reached Kafka in time.

@@ -18,7 +18,6 @@ type reference struct {
 	results  map[string][]result // by topic
 	excepted map[string]bool     // the output topics of the nodes that plan names, and of those downstream
 	unsorted map[string]bool     // the output topics downstream of a topic that closes a cycle
-	anyOrder map[string]bool     // those downstream of a topic that is not sorted, since it only feeds counts
 	lacksEnd bool                // End has failed as ExpectsAtEnd allows, so its results are left out
 	err      error               // why the driver has failed, or the models reject the results
 }
