@@ -184,7 +184,8 @@ func TestReconcileExcusesTheTimeInWhichAnInputWasSorted(t *testing.T) {
 func TestReconcileDoesNotTrustEqualTotalsAfterASwitchOfOrder(t *testing.T) {
 	inWorld(t, 2, func(w *world) {
 		count := func(b *topology.Builder) {
-			finals(b.Stream(in).GroupBy(byRef, topology.Partitions(1)).Windowed(window.Tumbling(minute).Grace(0)).Count("n"))
+			windows := window.Tumbling(minute).Grace(0).Retain(hour)
+			finals(b.Stream(in).GroupBy(byRef, topology.Partitions(1)).Windowed(windows).Count("n"))
 		}
 		send := func(partition int, ref string, at time.Duration) {
 			w.send(in, event{ID: keyIn("k", partition, 2), Ref: ref, At: w.at(at - hour)})
