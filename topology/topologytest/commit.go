@@ -97,7 +97,9 @@ func (d *Driver) commitTask(t *task, cause int, acknowledged bool) bool {
 	for _, x := range t.sent {
 		d.log(x.topic).add(x.entry)
 	}
-	if t.sent = nil; !acknowledged {
+	d.drops = append(d.drops, t.drops...)
+	t.sent, t.drops = nil, nil
+	if !acknowledged {
 		return true
 	}
 	if t.commits++; t.commits%checkpointEvery == 0 {

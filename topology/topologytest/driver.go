@@ -251,7 +251,12 @@ func (d *Driver) cause() int {
 func (d *Driver) dropped(x drops.Drop) {
 	raw := Raw{Key: x.Key, Value: x.Value, Time: time.UnixMilli(x.Time).UTC(), Headers: headersOf(x.Headers),
 		Partition: x.Partition, Input: d.cause()}
-	d.drops = append(d.drops, Dropped{Raw: raw, Task: x.Task, Node: x.Node, Reason: reason(x.Reason)})
+	drop := Dropped{Raw: raw, Task: x.Task, Node: x.Node, Reason: reason(x.Reason)}
+	if d.speeds != nil { // each task has its own transactions
+		d.running.drops = append(d.running.drops, drop)
+		return
+	}
+	d.drops = append(d.drops, drop)
 }
 
 // Store opens a store for queries over all partitions. It shows only committed rows.

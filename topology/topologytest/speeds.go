@@ -168,7 +168,7 @@ func (d *Driver) commitAlone(t *task, acknowledged bool) {
 // abort aborts the transaction of one task.
 func (d *Driver) abort(t *task) {
 	d.t.Helper()
-	t.sent = nil
+	t.sent, t.drops = nil, nil
 	d.check(t.Rollback())
 	t.setbacks.note(t.Inputs().CommittedOffsets())
 }

@@ -17,6 +17,7 @@ type task struct {
 	disk      *memstore.Disk
 	commits   int
 	sent      []sentRecord // records of the open transaction, with RandomSpeeds
+	drops     []Dropped    // likewise
 	setbacks  setbacks
 	idleTurns int64 // in which it has only fetched since its last record, with RandomSpeeds
 	restored  int64 // changelog records at the last loss of the disk, with RandomSpeeds
