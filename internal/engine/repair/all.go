@@ -46,15 +46,17 @@ func (s Situation) WrongFunction(g *graph.Graph) string {
 		return s.Reprocess(g)
 	}
 	const first = "once all instances run this build, run `backfill --all"
+	startAt := func(when string) string {
+		return first + " --start SAVEPOINT` with a savepoint from " + when + ", in which no store lacks history"
+	}
 	step := first + "`"
 	switch {
 	case s.IsRestored:
-		step = first + " --start SAVEPOINT` with a savepoint from after the last restore"
+		step = startAt("after the last restore")
 	case slices.ContainsFunc(WholeScope(g).Downstream, s.hasCorrectedState):
-		step = first + " --start SAVEPOINT` with a savepoint from after the last erasure"
+		step = startAt("after the last erasure")
 	case len(s.Cut) > 0:
-		step = first + " --start SAVEPOINT` with a savepoint from before the affected records, " +
-			"in which no store lacks history"
+		step = startAt("before the affected records")
 	case !s.KnowsInputs:
 		step += ", with --start and an earlier savepoint if retention has removed input"
 	}
