@@ -51,6 +51,19 @@ func (r *Replay) sendUnsorted(in *graph.Input) error {
 	})
 }
 
+// surveyTimers makes the first survey, if a task must know from it whether a processor upstream has
+// periodic timers. Until then its clocks would not follow the places, and no row would expire.
+func (r *Replay) surveyTimers() error {
+	mustKnow := func(in *graph.Input) bool { return in.IsSorted && in.Delay == graph.MaybeTimers }
+	if r.commits > 0 || !r.isOrdered() || !slices.ContainsFunc(r.Graph.Inputs(), mustKnow) {
+		return nil
+	}
+	r.group.IsCaughtUp = true // no task asks before it has a record
+	_, err := r.commit()
+	r.group.IsCaughtUp = false
+	return err
+}
+
 // nextInLog returns the input with the task's earliest record, or nil. It sets t.place.
 func (t *running) nextInLog() (*queue, error) {
 	first, err := t.next()

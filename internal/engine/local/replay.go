@@ -125,6 +125,9 @@ func (r *Replay) read() error {
 			q.limit = r.goal.Offsets[q.Partition]
 		}
 	}
+	if err := r.surveyTimers(); err != nil {
+		return err
+	}
 	if err := r.begin(); err != nil {
 		return err
 	}

@@ -266,3 +266,18 @@ func TestReconcileExcusesUncommittedResultsOfAtLeastOnce(t *testing.T) {
 		commandtest.Words(w.T, said).Says("crashed before it committed")
 	})
 }
+
+// The processor could start periodic timers, whose results would come after their places.
+func TestReconcileExpiresRowsDownstreamOfAProcessor(t *testing.T) {
+	inWorld(t, 3, func(w *world) {
+		declare := ordered(func(b *topology.Builder) {
+			repartitionedByRef(b.Stream(in)).ProcessValues("relay", func() relay { return relay{} }).
+				GroupBy(byRef).Count("n", store.TTL(minute)).MapValues(text).To(out)
+		})
+		w.send(in, event{ID: "a", Ref: "a", At: w.at(-hour)}, event{ID: "a", Ref: "a", At: w.at(2*minute - hour)})
+		w.start(kolk.Config{}, declare)
+		w.Wait(5 * second)
+		w.expect("a=1", "a=1")
+		w.verb(0, declare, "reconcile")
+	})
+}
