@@ -350,7 +350,8 @@ func (anyOrderOption) use_Partitions_Shared_or_HotKeys_here() {}
 // AnyOrder says that the aggregations of a grouping end with the same values in any order of their
 // records, as sums do. Like Count, they then do not wait for order, unless their records also reach
 // an operator that needs it. So does an aggregation with a TTL, with MaxLength, or with a grace
-// period that is shorter than the delay.
+// period that is shorter than the delay. Behind a repartition topic, sessions, sliding windows,
+// slices, and windows that follow MapRecord or a processor still wait for quiet partitions.
 //
 //	orders.GroupBy(byCustomer, topology.AnyOrder()).Reduce("spent", store.FiniteKeys(100_000), add)
 //

@@ -20,11 +20,11 @@ type ordering struct {
 	folds bool
 	// cutsSessions is set for sessions with MaxLength, where order decides which records are together.
 	cutsSessions bool
-	// needsClockInPlace is set for sessions, sliding windows and slices. They can take a record
-	// that is past its grace period in part, and that depends on the records before it.
-	needsClockInPlace bool
-	source            *topicSource // of a user's topic
-	sorting           graph.Sorting
+	// mergesWindows is set for sessions, sliding windows and slices. What they do with a record that
+	// is past its grace period depends on the records before it.
+	mergesWindows bool
+	source        *topicSource // of a user's topic
+	sorting       graph.Sorting
 	// sortedBy is the sorting topic that a source reads in place of its own, and copier the source
 	// that fills it. Keys stay in their partitions, so all else that the node says of them holds.
 	sortedBy *graph.Topic
@@ -93,6 +93,8 @@ type orderNeeds struct {
 	next map[*node][]*node
 	// behindPairs has the nodes that get the results of a join of streams.
 	behindPairs []*node
+	// behindUserTimes has those whose records may have got their times from user code.
+	behindUserTimes []*node
 }
 
 func newOrderNeeds(b *Builder) *orderNeeds {
@@ -109,6 +111,8 @@ func newOrderNeeds(b *Builder) *orderNeeds {
 		}
 	}
 	x.behindPairs = x.reach(nowhere, those(b.nodes, func(n *node) bool { return n.op == opJoinThis })...)
+	setsTime := func(n *node) bool { return n.run.SetsTime || n.run.IsProcessor }
+	x.behindUserTimes = x.reach(nowhere, those(b.nodes, setsTime)...)
 	return x
 }
 
@@ -119,6 +123,8 @@ func (x *orderNeeds) sortingOf(src *node) (s graph.Sorting) {
 	}
 	s.SkipsOldRows = src.sorting.SkipsOldRows
 	switch {
+	case src.topic.Repartition && x.needsTurnOfLate(src):
+		s.NeededBy = nil // plan would advise AnyOrder, which does not end this wait
 	case src.topic.Repartition:
 		s.TakesAnyOrder = x.takesAnyOrder(src)
 	case src.source == nil: // of a global table
@@ -249,11 +255,18 @@ func (x *orderNeeds) takesAnyOrder(src *node) bool {
 		isOutput := n.kind == sinkNode && !n.topic.Repartition
 		return isOutput || n.keepsState() && !commutes(n)
 	}
-	needsClockInPlace := func(n *node) bool { return n.needsClockInPlace }
 	before := x.reach(commutes, src)
 	return slices.ContainsFunc(before, commutes) && !slices.ContainsFunc(before, showsOrder) &&
-		!slices.ContainsFunc(x.reach(nowhere, src), needsClockInPlace) &&
 		len(x.dependents(src, nowhere)) == 0
+}
+
+// needsTurnOfLate reports whether windows downstream of a repartition topic can judge a record that
+// is past its grace period only in its turn. Others do that by its place: see order.Lagging.
+func (x *orderNeeds) needsTurnOfLate(src *node) bool {
+	return slices.ContainsFunc(x.reach(nowhere, src), func(n *node) bool {
+		// A record with an earlier time from user code is behind its place by design.
+		return n.mergesWindows || n.run.Windows != nil && slices.Contains(x.behindUserTimes, n)
+	})
 }
 
 // markSorting tells the graph what planSorting has decided.

@@ -29,8 +29,8 @@ import (
 //
 // Build sorts each timed input whose order matters, if need be through the topic
 // `<topic>-sorted-repartition`. Its records wait for maxDelay, and so do a join with a quiet table
-// and a read with a token. The command plan names each wait. Counts do not wait, and AnyOrder and
-// Topic.InLogOrder opt out. Final results and the unmatched records of left joins wait a minute
+// and a read with a token. The command plan names each wait. Most counts do not wait, and AnyOrder
+// and Topic.InLogOrder opt out. Final results and the unmatched records of left joins wait a minute
 // more. Zero sorts no input, and suits a service that writes all its inputs itself, with Send. But
 // if reprocessing must give the same results, let maxDelay cover the time that Send takes.
 //

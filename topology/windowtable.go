@@ -62,7 +62,7 @@ func windowTableOf[K comparable, V any](
 	t.kept.rows = rows
 	rows.spans.describe(at.run)
 	_, at.cutsSessions = rows.spans.s.Limit()
-	at.needsClockInPlace = rows.spans.session || rows.spans.isSliced || rows.spans.w.Kind() == span.Sliding
+	at.mergesWindows = rows.spans.session || rows.spans.isSliced || rows.spans.w.Kind() == span.Sliding
 	t.info.lag.deletes = rows.spans.s.Gap()
 	t.result = func() *typedNode[window.Key[K], V] {
 		if t.kept.final == nil {

@@ -101,7 +101,7 @@ type combined struct {
 
 // enter sends what must come before a record, and sets last.
 func (c *combining) enter(r *engine.Rec) {
-	c.now = max(c.now, r.Time, c.task.Clocks().StreamTime(nil), c.task.Clocks().LagsBehind())
+	c.now = max(c.now, r.Time, c.task.Clocks().StreamTime(nil), c.task.Clocks().LatePlace())
 	if c.now >= c.due || len(c.rows) >= mostCombined || c.size >= mostHeld {
 		c.flush()
 	}

@@ -51,7 +51,7 @@ func ResultsByWindow[K comparable, A any](w *WindowAggregate[K, A], n *graph.Nod
 	late, expired := t.Drops().Of(n, string(processor.Late)), t.Drops().Of(n, string(processor.Expired))
 	return Results[K, A]{
 		each: func(r *engine.Rec, visit func(*engine.Rec, int64) bool) {
-			closed := w.closedFor(r)
+			closed := w.observeFixed(r)
 			for start, advance, count := w.Spec.Starts(r.Time); count > 0; start, count = start+advance, count-1 {
 				switch {
 				case w.Spec.End(start) <= closed:

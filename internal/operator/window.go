@@ -60,14 +60,10 @@ func (o *WindowOutput[K, A]) observe(r *engine.Rec) (closed int64) {
 	return closed
 }
 
-// closedFor is observe for windows with fixed bounds. It also counts those as closed that are over
-// at the place of the record, although they still wait for earlier records of other tasks.
-func (o *WindowOutput[K, A]) closedFor(r *engine.Rec) int64 {
-	closed := o.observe(r)
-	if r.LagsBehind == 0 { // in all other inputs, the clock goes to the place first
-		return closed
-	}
-	return max(closed, span.Sub(o.task.Clocks().LagsBehind(), o.delay))
+// observeFixed is observe for windows with fixed bounds. It also counts those as closed that are
+// over at the record's LatePlace, although they still wait for earlier records of other tasks.
+func (o *WindowOutput[K, A]) observeFixed(r *engine.Rec) (closed int64) {
+	return max(o.observe(r), span.Sub(r.LatePlace, o.delay))
 }
 
 // windowUpdated is called when a window has received a value.
@@ -193,7 +189,7 @@ func AggregateWindows[K comparable, V, A any](
 			noKeys.Drop(r)
 			return
 		}
-		closed := w.closedFor(r)
+		closed := w.observeFixed(r)
 		start, advance, count := w.Spec.Starts(r.Time)
 		u.fingerprint = 0
 		if u.continues {

@@ -68,13 +68,12 @@ func (op *Operators) ExpiredBy(r *current.Rec) int64 {
 	return max(r.Time, op.places.stamper.Time())
 }
 
-// LagsBehind returns the place of the present record if it may be late by that place, or else 0.
-// Behind a topic that takes any order, a clock is somewhere before that place.
-func (op *Operators) LagsBehind() int64 {
+// LatePlace returns the place of the present record if it may be late by that place, or else 0.
+func (op *Operators) LatePlace() int64 {
 	if !op.isOrdered {
 		return 0
 	}
-	return op.places.lagsBehind(op.current.Rec().Time)
+	return op.places.latePlace(op.current.Rec().Time)
 }
 
 // NoteTime is called before user code gives the present record a time.

@@ -3,7 +3,6 @@ package clocks
 import (
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/input"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/order"
@@ -23,11 +22,11 @@ type places struct {
 	hasSetBack   *int64
 	disorderedAt *int64 // see meta.Order.Disorder
 
-	sorted     []string // the sorted topics that the task writes
-	inAnyOrder []string // and the topics that take any order
-	stamper    order.Stamper
-	headers    []input.Header
-	header     []byte
+	sorted         []string // the sorted topics that the task writes
+	withLatePlaces []string // and those with graph.InputOrder.HasLatePlaces
+	stamper        order.Stamper
+	headers        []input.Header
+	header         []byte
 }
 
 func (pl *places) open(h *host, s *sources, a *agenda) {
@@ -37,7 +36,7 @@ func (pl *places) open(h *host, s *sources, a *agenda) {
 		return
 	}
 	pl.sorted = pl.env.Plan.SortedTopics(pl.sub, pl.env.App)
-	pl.inAnyOrder = pl.env.Plan.TopicsInAnyOrder(pl.sub, pl.env.App)
+	pl.withLatePlaces = pl.env.Plan.TopicsWithLatePlaces(pl.sub, pl.env.App)
 	pl.hasSetBack = pl.carried.MarkIn(func(x *meta.Marks) *meta.Number { return &x.Order.SetsBack })
 }
 
@@ -56,20 +55,16 @@ func (pl *places) noteSetBack() { *pl.hasSetBack = 1 }
 // noteDisorder says that a record was not processed in the order of the log.
 func (pl *places) noteDisorder() { *pl.disorderedAt = pl.env.Wall() }
 
-// lagsBehind returns the place of the present record if that has the time at, and is further behind
+// latePlace returns the place of the present record if that has the time at, and is further behind
 // its place than the delay. Else it returns 0. No other record can be late in a topic that takes
 // any order: Build sorts the topic if a grace period is shorter than the delay.
-func (pl *places) lagsBehind(at int64) int64 {
+func (pl *places) latePlace(at int64) int64 {
 	r := pl.current.Rec()
-	// Records that were held or set back are behind their places by design.
-	if !r.IsInput() || *pl.hasSetBack > 0 {
+	if !r.IsInput() { // records that HotKeys has combined were in time
 		return 0
 	}
-	in, place := pl.sub.Inputs[r.Input], r.LagsBehind
-	if in.Delay <= graph.MaybeTimers { // else the record may have been held in a task upstream
-		place = max(place, pl.stamper.Watermark())
-	}
-	if place-in.MaxDelay <= at {
+	place := max(r.LatePlace, pl.stamper.Watermark())
+	if place-pl.sub.Inputs[r.Input].MaxDelay <= at {
 		return 0
 	}
 	return place
@@ -81,8 +76,8 @@ func (pl *places) stamped(topic string, at, notBefore int64, headers []input.Hea
 	if slices.Contains(pl.sorted, topic) {
 		return pl.withStamp(headers, pl.sortedStamp(at, notBefore))
 	}
-	place := pl.lagsBehind(at)
-	if place == 0 || notBefore > 0 || !slices.Contains(pl.inAnyOrder, topic) {
+	place := pl.latePlace(at)
+	if place == 0 || notBefore > 0 || !slices.Contains(pl.withLatePlaces, topic) {
 		return headers
 	}
 	// After a deploy, the reader may sort the topic. The records around this one have no places.

@@ -15,8 +15,8 @@ type Rec struct {
 	// Input is the index of the sub-topology's input that the record came from; -1 in a timer.
 	Input  int
 	Offset int64 // of the input record
-	// LagsBehind is that of the input record; 0 for a kept one. See clocks.Operators.LagsBehind.
-	LagsBehind int64
+	// LatePlace is that of the input record; 0 for a kept one.
+	LatePlace int64
 	// Origin is what users know the input record by, if it is of a sorting topic: see Record.Source.
 	Origin input.Origin
 	// RawKey and RawValue are the bytes of the input record. Sinks use them if the key or the value

@@ -82,7 +82,7 @@ func (c *Record) set(from int, r *input.Record, at int64) {
 	*rec = Rec{} // a literal with the fields would be built on the stack, and copied
 	rec.Time, rec.Input, rec.Offset, rec.NullKey = at, from, r.Offset, r.Key == nil
 	rec.Headers, rec.RawKey, rec.RawValue = r.Headers, r.Key, r.Value
-	rec.LagsBehind = r.LagsBehind
+	rec.LatePlace = r.LatePlace
 	if c.sorts(from) != nil {
 		rec.Origin = c.config.Origin(from)
 	}

@@ -161,7 +161,7 @@ func (c *Counter) count(r *current.Rec) (isNewRecord bool) {
 
 func (c *Counter) noteEvidence(r *current.Rec) {
 	l := c.owner.config.Lateness(r.Time)
-	c.maxLateness = max(c.maxLateness, l.Behind, r.LagsBehind-r.Time)
+	c.maxLateness = max(c.maxLateness, l.Behind, r.LatePlace-r.Time)
 	c.followsNudge = c.followsNudge || l.FollowsNudge
 	c.wasInSeconds = c.wasInSeconds || input.LooksLikeSeconds(r.Time)
 	if r.Time < l.End {

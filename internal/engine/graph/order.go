@@ -23,6 +23,9 @@ type InputOrder struct {
 	// closes a cycle of sub-topologies. There each record would wait for a round trip of the one
 	// before it.
 	IsSorted bool
+	// HasLatePlaces is set for a topic that takes any order, unless an operator upstream holds records
+	// back. A record that is far behind its place has that in a stamp there: see order.Lagging.
+	HasLatePlaces bool
 	// UpstreamRanks spans the ranks of the sources that feed a sorted input.
 	UpstreamRanks Ranks
 	// Delay is the worst that can keep records behind their places. It is set only with ordering.
@@ -112,6 +115,7 @@ func (g *Graph) PlanOrder() {
 		f.findUpstreamRanks()
 		f.findWriterDisorder()
 		f.findDelays()
+		f.findLatePlaces()
 		for _, x := range lookUps {
 			f.findLoads(x)
 			f.findJoinDeadlines(x)
@@ -162,6 +166,25 @@ func (f *Flow) findDelays() {
 		}
 		for _, in := range f.inputsAmong(reached) {
 			in.Delay = max(in.Delay, delay)
+		}
+	}
+}
+
+// findLatePlaces sets HasLatePlaces. Held records are behind their places by design, and windows
+// must wait for them.
+func (f *Flow) findLatePlaces() {
+	for _, in := range f.inputsAmong(f.Nodes) {
+		in.HasLatePlaces = in.TakesAnyOrder
+	}
+	for _, n := range f.Nodes {
+		delay, reached := f.delayOf(n)
+		if in := f.Input[n]; in != nil && (in.Linked || in.ClosesCycle()) {
+			delay, reached = AnyDelay, f.Downstream(nil, n)
+		}
+		for _, in := range f.inputsAmong(reached) {
+			// The sink of HotKeys holds only records that are in time.
+			isOwnSink := slices.Contains(f.Before[in.Node], n)
+			in.HasLatePlaces = in.HasLatePlaces && (delay == NoDelay || isOwnSink)
 		}
 	}
 }

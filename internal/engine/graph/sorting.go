@@ -31,7 +31,7 @@ type Sorting struct {
 	// that only with tombstones.
 	SkipsOldRows bool
 	// TakesAnyOrder is set for a repartition topic that is not sorted, because its records only reach
-	// aggregations that commute.
+	// aggregations that commute, and whose windows have fixed bounds.
 	TakesAnyOrder bool
 }
 

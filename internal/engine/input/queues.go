@@ -144,7 +144,7 @@ func (qs *Queues) Add(input int, recs []Record, position, end int64) error {
 	for i := range recs {
 		r := &q.recs[len(q.recs)-len(recs)+i]
 		if len(r.Headers) > 0 && q.in.Repartition {
-			r.takeLag()
+			r.takeLatePlace(q.in)
 		}
 		if q.in.TakesSentTimes {
 			r.TakeSentTime(q.in.Name)

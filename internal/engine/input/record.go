@@ -5,6 +5,7 @@ import (
 	"slices"
 	"unsafe"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 )
 
@@ -21,17 +22,18 @@ type Record struct {
 	Headers    []Header
 	Time       int64 // ms
 	Offset     int64
-	// LagsBehind is the time of the place of a record that is order.Lagging, or 0. A queue sets it.
-	LagsBehind int64
+	// LatePlace is the time of the place of a record that is order.Lagging, or 0. A queue sets it.
+	// Windows judge the record by it, because their clock may be anywhere before that place.
+	LatePlace int64
 }
 
 // LooksLikeSeconds reports whether an event time would be between 1998 and 2054 if it were seconds.
 // As milliseconds it is in January 1970. Smaller times are usually made up on purpose.
 func LooksLikeSeconds(at int64) bool { return 900_000_000 <= at && at < 2_678_400_000 }
 
-// RemoveStamp prepares a record for a repartition topic that is not sorted, and returns the flags
+// TrimStamp prepares a record for a repartition topic that is not sorted, and returns the flags
 // of its stamp. The header stays only if it is order.Lagging.
-func (r *Record) RemoveStamp() order.Flags {
+func (r *Record) TrimStamp() order.Flags {
 	headers := r.Headers
 	s, _ := takeStamp(r)
 	if s.Flags&order.Lagging != 0 {
@@ -40,11 +42,12 @@ func (r *Record) RemoveStamp() order.Flags {
 	return s.Flags
 }
 
-// takeLag is takeStamp for a topic that is not sorted. It sets LagsBehind.
-func (r *Record) takeLag() {
+// takeLatePlace is takeStamp for a topic that is not sorted. A build without late places, such as
+// one of NewUnordered, ignores those that an earlier build has written.
+func (r *Record) takeLatePlace(in *graph.Input) {
 	s, hasStamp := takeStamp(r)
-	if hasStamp && s.Flags&order.Lagging != 0 {
-		r.LagsBehind = s.Time
+	if hasStamp && in.HasLatePlaces && s.Flags&order.Lagging != 0 {
+		r.LatePlace = s.Time
 	}
 }
 

@@ -135,7 +135,7 @@ func (qs *Queues) showHead(q *queue) {
 		q.recs, q.known = append(q.recs[:0], recordOf(e.At, payload)), false
 		q.idleSince, q.quietSince = -1, -1
 		if !q.in.IsSorted {
-			q.recs[0].takeLag()
+			q.recs[0].takeLatePlace(q.in)
 		}
 		if q.in.Sorts != nil {
 			q.origin = q.takeOrigin(&q.recs[0], &e.Stamp)

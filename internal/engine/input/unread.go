@@ -39,9 +39,11 @@ func SortUnread(cursors []order.Cursor, read func(partition int32, add func(*Rec
 	for p := earliestOf(queues); p >= 0; p = earliestOf(queues) {
 		e, payload := queues[p].Head()
 		r := recordOf(e.At, payload)
-		_, hasStamp := takeStamp(&r)
-		if hasStamp { // a record that is done may have raised its place
-			stamp := e.Stamp
+		stamp, hasStamp := takeStamp(&r)
+		if hasStamp {
+			if stamp.Flags&order.Lagging == 0 { // with a later place, that record would miss more windows
+				stamp = e.Stamp // a record that is done may have raised its place
+			}
 			if done[p].hasPassed(&stamp, &r) {
 				stamp.Flags |= order.OldRow
 			}

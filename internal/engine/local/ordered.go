@@ -45,7 +45,7 @@ func (r *Replay) sendUnsorted(in *graph.Input) error {
 	queues := r.queues[in.Full(r.Env.App)]
 	return r.Unread(in, func(partition int32, rec *engine.Record) error {
 		q := queues[partition]
-		rec.RemoveStamp()
+		rec.TrimStamp()
 		r.send(q, *rec, Origin{})
 		return r.finish()
 	})

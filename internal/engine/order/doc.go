@@ -9,7 +9,8 @@
 //     see [Lookahead]. tombstone.go has the rule for a record without a time of its own.
 //  2. The place travels in a header of repartition topics: see [Stamp]. Results inherit it, and
 //     those of a clock take their own time. The records of one writer keep their order, so a
-//     removal cannot overtake its addition. The reader raises a place that goes back.
+//     removal cannot overtake its addition. The reader raises a place that goes back. A topic that
+//     is not sorted has only the places of records that may be late: see [Lagging].
 //  3. A task takes the least place of all its inputs, once a [Permit] shows that no earlier one is
 //     in flight. A record never waits for a clock. It waits once, over all hops, for quiet sources.
 //  4. Before a record, the clocks that its input leads go to its place. So timers and expiry come

@@ -175,7 +175,7 @@ func (s *Stamper) Time() int64 { return s.cause.Time }
 
 // Watermark returns Time if clocks may go there, or else Beginning.
 func (s *Stamper) Watermark() int64 {
-	if !s.cause.IsWatermark() || s.cause.Flags&SetBack != 0 {
+	if !s.cause.IsWatermark() {
 		return Beginning
 	}
 	return s.cause.Time

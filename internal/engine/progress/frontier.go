@@ -232,9 +232,9 @@ func (p *Plan) SortedTopics(s *graph.Sub, app string) []string {
 	return p.topicsTo(s, app, func(in *graph.Input) bool { return in.IsSorted })
 }
 
-// TopicsInAnyOrder is SortedTopics for those with graph.Sorting.TakesAnyOrder.
-func (p *Plan) TopicsInAnyOrder(s *graph.Sub, app string) []string {
-	return p.topicsTo(s, app, func(in *graph.Input) bool { return in.TakesAnyOrder })
+// TopicsWithLatePlaces is SortedTopics for those with graph.InputOrder.HasLatePlaces.
+func (p *Plan) TopicsWithLatePlaces(s *graph.Sub, app string) []string {
+	return p.topicsTo(s, app, func(in *graph.Input) bool { return in.HasLatePlaces })
 }
 
 func (p *Plan) topicsTo(s *graph.Sub, app string, isWanted func(*graph.Input) bool) (names []string) {

@@ -3,6 +3,7 @@
 package onelog
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -13,16 +14,22 @@ import (
 	"github.com/kolkstreams/kolk/window"
 )
 
+func final(s topology.WindowStream[string, int64]) {
+	s.ByKey(func(_ window.Key[string], n int64) string { return text(n) }).To(out)
+}
+
+func aSecondEarlier(r processor.Record[string, event]) processor.Record[string, event] {
+	r.Time = r.Time.Add(-second)
+	return r
+}
+
 // The task of a count may get a record long before its clock has come to the record's place.
 func TestRecordPastItsGracePeriodIsLateAtAnySpeed(t *testing.T) {
 	tumbling, hopping := window.Tumbling(minute).Grace(minute), window.Hopping(2*minute, minute).Grace(minute)
-	final := func(s topology.WindowStream[string, int64]) {
-		s.ByKey(func(_ window.Key[string], n int64) string { return text(n) }).To(out)
-	}
 	for _, c := range []struct {
 		name  string
 		count func(stream)
-		want  []string // for the records of 0:00 to 0:09, and not for the old one
+		want  []string // one for each window that the old record misses
 	}{
 		{"tumbling", func(s stream) { final(s.GroupBy(byRef).Windowed(tumbling).Count("n").Final()) }, []string{"a=10"}},
 		{"hopping", func(s stream) { final(s.GroupBy(byRef).Windowed(hopping).Count("n").Final()) },
@@ -32,6 +39,10 @@ func TestRecordPastItsGracePeriodIsLateAtAnySpeed(t *testing.T) {
 		}, []string{"a=10"}},
 		{"hot keys", func(s stream) {
 			final(repartitionedByRef(s).GroupBy(byRef, topology.HotKeys()).Windowed(tumbling).Count("n").Final())
+		}, []string{"a=10"}},
+		{"earlier times in another branch", func(s stream) {
+			s.MapRecord(aSecondEarlier).To(other)
+			final(s.GroupBy(byRef).Windowed(tumbling).Count("n").Final())
 		}, []string{"a=10"}},
 		{"distinct", func(s stream) {
 			id := func(e event) string { return e.ID }
@@ -50,8 +61,46 @@ func TestRecordPastItsGracePeriodIsLateAtAnySpeed(t *testing.T) {
 			top := build(t, ordered(func(b *topology.Builder) { c.count(b.Stream(in)) }))
 			for seed := range uint64(10) {
 				got, late := resultsWithAnOldRecord(t, top, seed)
-				if d := differences(got, c.want); d != "" || late == 0 {
+				if d := differences(got, c.want); d != "" || late != len(c.want) {
 					t.Errorf("seed %d: %d records are late; %s", seed, late, d)
+				}
+			}
+		})
+	}
+}
+
+// Such records are far behind their places, although their producer has sent them in time.
+func TestRecordsThatOperatorsDelayAreNotLate(t *testing.T) {
+	ask := func(s stream) stream {
+		return s.LookUpAsync("ask", topology.Calls{AtOnce: 50, Timeout: hour},
+			func(_ context.Context, _ string, e event) (event, error) { return e, nil })
+	}
+	for name, delay := range map[string]func(stream) topology.Grouped[string, event]{
+		"calls":              func(s stream) topology.Grouped[string, event] { return ask(s).GroupBy(byRef) },
+		"calls and hot keys": func(s stream) topology.Grouped[string, event] { return ask(s).GroupBy(byRef, topology.HotKeys()) },
+		"calls after a topic": func(s stream) topology.Grouped[string, event] {
+			return ask(repartitionedByRef(s)).GroupByKey()
+		},
+		"deletes of sessions": func(s stream) topology.Grouped[string, event] {
+			return s.GroupByKey().Sessions(window.Sessions(30 * minute)).Count("visits").
+				Changes(func(window.Key[string], topology.Change[int64]) event { return event{Ref: "a"} }).
+				ByKey(func(_ window.Key[string], e event) event { return e }).GroupBy(byRef)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			top := build(t, ordered(func(b *topology.Builder) {
+				final(delay(b.Stream(in)).Windowed(window.Tumbling(minute).Grace(minute)).Count("n").Final())
+			}))
+			for seed := range uint64(5) {
+				d := topologytest.New(t, top, topologytest.Partitions(3), topologytest.RandomSpeeds(seed), topologytest.DelayCalls())
+				for i := range time.Duration(30) {
+					id := fmt.Sprint("k", i%4)
+					d.Input(in).SendAt(d.At(i*5*minute), id, event{ID: id, Ref: "a", At: d.At(i * 5 * minute)})
+				}
+				d.CatchUp()
+				d.End()
+				if late, results := len(d.Drops(processor.Late)), len(d.Records("out")); late > 0 || results != 30 {
+					t.Errorf("seed %d: %d records are late, and %d of 30 windows have results", seed, late, results)
 				}
 			}
 		})

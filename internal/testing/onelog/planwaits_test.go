@@ -37,6 +37,9 @@ func TestPlanNamesEachWait(t *testing.T) {
 				[]string{"Topic in is sorted for sum (", "AnyOrder()"}},
 			"a repartition topic": {func(b *topology.Builder) { b.Stream(untimed).GroupBy(byRef).Reduce("sum", few, mix) },
 				[]string{"Repartition topic sum is sorted for sum (", "AnyOrder()"}},
+			"sessions": {func(b *topology.Builder) {
+				b.Stream(untimed).GroupBy(byRef).Sessions(window.Sessions(minute)).Reduce("visits", mix)
+			}, []string{"Repartition topic visits is sorted for visits (", "a shorter delay"}},
 			"a join of streams": {func(b *topology.Builder) {
 				numbers(rekeyed(b).Join("pairs", b.Stream(other), window.Following(minute), mix))
 			}, []string{"Repartition topic by-ref is sorted for pairs", "a shorter delay"}},

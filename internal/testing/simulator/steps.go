@@ -58,8 +58,8 @@ func (x situation) hasInputsOf(later situation) bool {
 	return hasSameCounts && !slices.ContainsFunc(later.release.extras, isAdded)
 }
 
-// refusalsOfNewStores has one for each store that a deploy has added. The simulator gives its newest
-// savepoint, even if that is from before such a store was filled.
+// refusalsOfNewStores has one for each store that a deploy has added. The simulator gives its
+// newest savepoint, even if that is from before such a store was filled.
 func (x situation) refusalsOfNewStores() (all []acceptedRefusal) {
 	for _, e := range x.release.extras {
 		all = append(all, acceptedRefusal{"the savepoint has a store without history", "in which no store lacks history",

@@ -257,7 +257,7 @@ func (v *view) doubtSortedPast() {
 	}
 }
 
-// followsDeviation reports whether a task on the way to some nodes has not kept to event-time order.
+// followsDeviation reports whether a task on the way to some nodes has left event-time order.
 func (v *view) followsDeviation(up nodes) bool {
 	return up.has(func(n *graph.Node) bool { return v.ends[n].isDeviation })
 }

@@ -29,7 +29,7 @@ func (s *Savepoint) Unread(t *Topic, to *graph.Input) Rows {
 		return rows
 	}
 	return rows.Through(func(p int32, r *engine.Record, emit Emit) error {
-		flags := r.RemoveStamp() // no cursor keeps 0.4.0 from these records, and it would pass the header on
+		flags := r.TrimStamp()
 		if to.SkipsOldRows && flags&order.OldRow != 0 {
 			return Refuse("rows wait to be sorted in %s, and this build would put older ones over newer ones; "+
 				"use the build of the savepoint, and deploy this one afterwards", t.Name)
