@@ -5,6 +5,7 @@ package onelog
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -60,13 +61,41 @@ func TestRecordPastItsGracePeriodIsLateAtAnySpeed(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			top := build(t, ordered(func(b *topology.Builder) { c.count(b.Stream(in)) }))
 			for seed := range uint64(10) {
-				got, late := resultsWithAnOldRecord(t, top, seed)
+				got, late := resultsWithAnOldRecord(withSpeeds(t, top, seed))
 				if d := differences(got, c.want); d != "" || late != len(c.want) {
 					t.Errorf("seed %d: %d records are late; %s", seed, late, d)
 				}
 			}
 		})
 	}
+}
+
+// The reader then finds a cursor, and keeps the queue of a sorted topic.
+func TestRecordPastItsGracePeriodIsLateAfterADeployEndsTheSorting(t *testing.T) {
+	counting := func(isSorted bool) *topology.Topology {
+		return build(t, ordered(func(b *topology.Builder) {
+			s := repartitionedByRef(b.Stream(in))
+			if isSorted {
+				s.To(other)
+			}
+			final(s.GroupByKey().Windowed(window.Tumbling(minute).Grace(minute)).Count("n").Final())
+		}))
+	}
+	for seed := range uint64(10) {
+		d := withSpeeds(t, counting(true), seed)
+		d.Input(in).SendAt(d.At(0), "first", event{ID: "first", Ref: "a", At: d.At(0)})
+		d.CatchUp()
+		if err := d.Upgrade(counting(false)); err != nil {
+			t.Fatal(err)
+		}
+		if got, late := resultsWithAnOldRecord(d); !slices.Equal(got, []string{"a=11"}) || late != 1 {
+			t.Errorf("seed %d: got %q, and %d late records", seed, got, late)
+		}
+	}
+}
+
+func withSpeeds(t *testing.T, top *topology.Topology, seed uint64) *topologytest.Driver {
+	return topologytest.New(t, top, topologytest.Partitions(3), topologytest.RandomSpeeds(seed))
 }
 
 // Such records are far behind their places, although their producer has sent them in time.
@@ -109,8 +138,7 @@ func TestRecordsThatOperatorsDelayAreNotLate(t *testing.T) {
 
 // resultsWithAnOldRecord returns the results of the key "a". One partition has ten records of it.
 // Another has one for the same window, behind a record that is ten minutes newer.
-func resultsWithAnOldRecord(t *testing.T, top *topology.Topology, seed uint64) (lines []string, late int) {
-	d := topologytest.New(t, top, topologytest.Partitions(3), topologytest.RandomSpeeds(seed))
+func resultsWithAnOldRecord(d *topologytest.Driver) (lines []string, late int) {
 	send := func(partition int, ref string, at time.Duration) {
 		id := keyIn(fmt.Sprint(ref, at), partition, 3)
 		d.Input(in).SendAt(d.At(at), id, event{ID: id, Ref: ref, At: d.At(at)})
