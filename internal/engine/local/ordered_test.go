@@ -13,9 +13,12 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
 )
 
 // The event waits in the first of two repartition topics, whose task then gets no other record. The
@@ -105,4 +108,52 @@ func TestResultsOfTheLastTimersPassAllTopics(t *testing.T) {
 			t.Errorf("%s: results at %v, want %v; %v", name, got, want, err)
 		}
 	}
+}
+
+// The branch with the processor makes the replay begin with a survey.
+func TestUnreadRecordsOfASavepointAreNotLate(t *testing.T) {
+	text := serde.String()
+	b := topology.NewStrict(0)
+	in := b.Stream(topology.NewTopic("in", text, text))
+	in.Process("relay", func() relay { return relay{} }).WithKey(text).WithValue(text).Repartition("sorted").
+		To(topology.NewTopic("out", text, text))
+	in.Repartition("unsorted").GroupByKey().Windowed(window.Tumbling(time.Second).Grace(0)).Count("counts")
+	top, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, _ := config(t)
+	c.Graph, c.Ranges, c.Offsets = graph.GraphOf(top), map[local.Partition]local.Range{}, map[local.Partition]local.Offset{}
+	goal := local.Goal{Offsets: map[local.Partition]int64{}}
+	for _, p := range []local.Partition{{Topic: "in"}, {Topic: "in", Number: 1}} {
+		saved := meta.Meta{PartitionTime: 9000}
+		c.Ranges[p], c.Offsets[p], goal.Offsets[p] = local.Range{From: 1, End: 1}, local.Offset{Next: 1, Metadata: saved.Encode()}, 1
+	}
+	c.Saved = func(local.Partition, func(*engine.Record) error) error { return nil }
+	c.Unread = func(in *graph.Input, visit func(int32, *engine.Record) error) error {
+		if in.IsSorted {
+			return nil
+		}
+		of := func(at int64) *engine.Record { return &engine.Record{Key: []byte("a"), Value: []byte{}, Time: at} }
+		return errors.Join(visit(0, of(9000)), visit(0, of(1000))) // two tasks have written them
+	}
+	windows := 0
+	c.Row = func(int32, *state.Decl, []byte, []byte, int64) error {
+		windows++
+		return nil
+	}
+	r, err := local.Open(c)
+	if err == nil {
+		err = errors.Join(r.Advance(goal), r.Close())
+	}
+	if err != nil || windows != 2 {
+		t.Errorf("%d windows have a count, want 2; %v", windows, err)
+	}
+}
+
+type relay struct{}
+
+func (relay) Process(ctx *processor.Context[string, string], r processor.Record[string, string]) error {
+	ctx.Forward(r)
+	return nil
 }

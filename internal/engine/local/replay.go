@@ -125,10 +125,11 @@ func (r *Replay) read() error {
 			q.limit = r.goal.Offsets[q.Partition]
 		}
 	}
-	if err := r.surveyTimers(); err != nil {
+	if err := r.begin(); err != nil {
 		return err
 	}
-	if err := r.begin(); err != nil {
+	// Before begin, the topics of a savepoint would look drained, and their records would become late.
+	if err := r.surveyTimers(); err != nil {
 		return err
 	}
 	r.heads.reset(r.tasks)
