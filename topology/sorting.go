@@ -123,7 +123,7 @@ func (x *orderNeeds) sortingOf(src *node) (s graph.Sorting) {
 	}
 	s.SkipsOldRows = src.sorting.SkipsOldRows
 	switch {
-	case src.topic.Repartition && x.needsTurnOfLate(src):
+	case src.topic.Repartition && x.mustSortForLateRecords(src):
 		s.NeededBy = nil // plan would advise AnyOrder, which does not end this wait
 	case src.topic.Repartition:
 		s.TakesAnyOrder = x.takesAnyOrder(src)
@@ -260,9 +260,9 @@ func (x *orderNeeds) takesAnyOrder(src *node) bool {
 		len(x.dependents(src, nowhere)) == 0
 }
 
-// needsTurnOfLate reports whether windows downstream of a repartition topic can judge a record that
-// is past its grace period only in its turn. Others do that by its place: see order.Lagging.
-func (x *orderNeeds) needsTurnOfLate(src *node) bool {
+// mustSortForLateRecords reports whether windows downstream of a repartition topic can tell only in
+// a record's turn whether it is late. Others go by its place: see order.Lagging.
+func (x *orderNeeds) mustSortForLateRecords(src *node) bool {
 	return slices.ContainsFunc(x.reach(nowhere, src), func(n *node) bool {
 		// A record with an earlier time from user code is behind its place by design.
 		return n.mergesWindows || n.run.Windows != nil && slices.Contains(x.behindUserTimes, n)

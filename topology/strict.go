@@ -40,9 +40,11 @@ import (
 // lag of the instance's repartition partitions.
 //
 // A window or timeout is due once any partition that feeds its operator has passed that time, so a
-// record that is further behind than the grace period is always late. A table that is only looked
-// up on the way does not count. If all tasks run and keep up, a result that is due comes within
-// 15 seconds for each operator that holds it. maxDelay and a longer commit interval add to that.
+// record that is further behind than the grace period is late. It may still count while the window
+// waits for maxDelay, for held records, or for a topic that the topology writes and reads. A table
+// that is only looked up on the way makes nothing due. If all tasks run and keep up, a result that
+// is due comes within 15 seconds for each operator that holds it. maxDelay and a longer commit
+// interval add to that.
 //
 // Among records of the same millisecond, rows of tables come first, and then topic name and
 // partition decide. Do not depend on that, because a deploy that adds or removes an input can

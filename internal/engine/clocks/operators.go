@@ -69,6 +69,7 @@ func (op *Operators) ExpiredBy(r *current.Rec) int64 {
 }
 
 // LatePlace returns the place of the present record if it may be late by that place, or else 0.
+// Drop records only by Rec.LatePlace: this one also has those that were delayed by design.
 func (op *Operators) LatePlace() int64 {
 	if !op.isOrdered {
 		return 0

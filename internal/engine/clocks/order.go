@@ -55,9 +55,9 @@ func (pl *places) noteSetBack() { *pl.hasSetBack = 1 }
 // noteDisorder says that a record was not processed in the order of the log.
 func (pl *places) noteDisorder() { *pl.disorderedAt = pl.env.Wall() }
 
-// latePlace returns the place of the present record if that has the time at, and is further behind
-// its place than the delay. Else it returns 0. No other record can be late in a topic that takes
-// any order: Build sorts the topic if a grace period is shorter than the delay.
+// latePlace returns the present record's place if the event time at is more than the delay behind
+// it, or else 0. No other record can be late in a topic that takes any order: Build sorts the
+// topic if a grace period is shorter than the delay.
 func (pl *places) latePlace(at int64) int64 {
 	r := pl.current.Rec()
 	if !r.IsInput() { // records that HotKeys has combined were in time

@@ -23,8 +23,8 @@ type InputOrder struct {
 	// closes a cycle of sub-topologies. There each record would wait for a round trip of the one
 	// before it.
 	IsSorted bool
-	// HasLatePlaces is set for a topic that takes any order, unless an operator upstream holds records
-	// back. A record that is far behind its place has that in a stamp there: see order.Lagging.
+	// HasLatePlaces is set for a topic that takes any order, if nothing upstream can delay a record.
+	// A record that is far behind its place has that in a stamp there: see order.Lagging.
 	HasLatePlaces bool
 	// UpstreamRanks spans the ranks of the sources that feed a sorted input.
 	UpstreamRanks Ranks
@@ -170,8 +170,8 @@ func (f *Flow) findDelays() {
 	}
 }
 
-// findLatePlaces sets HasLatePlaces. Held records are behind their places by design, and windows
-// must wait for them.
+// findLatePlaces sets HasLatePlaces. What an operator, a timer, a cycle or a user's topic has
+// delayed is behind its place by design, and windows must wait for it.
 func (f *Flow) findLatePlaces() {
 	for _, in := range f.inputsAmong(f.Nodes) {
 		in.HasLatePlaces = in.TakesAnyOrder

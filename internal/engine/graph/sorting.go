@@ -13,6 +13,7 @@ import (
 // state, they read a sorting topic, which has each record in the partition of the same number.
 type Sorting struct {
 	// NeededBy are the operators whose results depend on the order of the input, the nearest first.
+	// It is empty for a repartition topic that must be sorted for its late records anyway.
 	NeededBy []*Node
 	// LogOrder says why a user's topic is taken in Kafka's order, even if NeededBy has operators.
 	LogOrder LogOrder
