@@ -56,14 +56,15 @@ func (j *judge) isAlerted() bool {
 // slow producer is only due if results differ: see likeness.
 func (j *judge) judgeAlerts() error {
 	bad := j.badSource()
-	if bad != nil && bad.badInput == WrongClock && !j.isAlerted() {
-		return fmt.Errorf("%v: no alert names its wrong dates; the alerts are %q", bad, j.Alerts)
-	}
 	for _, a := range j.Alerts {
 		isExplained := bad != nil && (bad.isSlow() || strings.Contains(a.Problem, bad.input()))
 		if !isExplained && !a.isOfBatchToo() && !j.isOfBadRecords(a) {
 			return fmt.Errorf("an alert has fired for right input: %s: %s", a.Subject, a.Problem)
 		}
+	}
+	// Like a result, the alert may yet come: its task may wait for the session of a dead instance.
+	if bad != nil && bad.badInput == WrongClock && !j.isAlerted() {
+		return fmt.Errorf("%w: %v: no alert names its wrong dates; the alerts are %q", ErrMissing, bad, j.Alerts)
 	}
 	return nil
 }
