@@ -95,11 +95,9 @@ func reprocess(d *drill) {
 	d.stop()
 
 	d.build.hasRefunds = true
-	d.grant(d.app + "2")
 	d.open("savepoints.md", "Reprocess since a savepoint")
 	d.output = d.output[:earlier] // exactly the results since the savepoint come again
-	d.do(0, "shop savepoint restore sp --application shop2 --execute").
-		says("are sent again|has finished before").follow("shop run --application shop2")
+	d.do(0, "shop savepoint restore sp --replace --execute").says("are sent again|has finished before").follow("shop run")
 }
 
 // onlyState leaves a stopped application whose inputs are deleted, and ACLs for its successor.
