@@ -72,8 +72,8 @@ var (
 	// Subject: `input orders/3`
 	SilentLeader = define("silent-leader", Warning)
 	// A producer upstream has kept a transaction open for a minute. The records after its start
-	// count as lag.
-	// Subject: `input orders/3`
+	// count as lag. Or a worker waits until the brokers confirm the end of its own transaction.
+	// Subject: `input orders/3`, `transactions of <id>`
 	// See: alerts.md#kolkinputstuck
 	OpenTransaction = define("open-transaction", Warning, "doctor")
 	// Watermarks could not be looked up for 15 seconds.
@@ -105,9 +105,8 @@ var (
 	// A timer takes so long that the transaction times out.
 	// Subject: `worker 0`
 	SlowTimer = define("slow-timer", Warning)
-	// The brokers have lost the end of a transaction, may have lost it, or do not confirm it.
-	// Subject: `transaction in totals/3, offset 912`, `transactions in totals/3`, `transactions of
-	// <id>`
+	// The brokers have lost the end of a transaction, or may have lost it.
+	// Subject: `transaction in totals/3, offset 912`, `transactions in totals/3`
 	// See: requirements.md#lost-transaction-markers
 	Marker = defineRisk("marker", Warning, "doctor")
 )

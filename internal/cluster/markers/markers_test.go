@@ -431,6 +431,20 @@ func TestHealthyProducerGoesOn(t *testing.T) {
 	}, kfake.MaxVersions(kversion.V4_2_0()))
 }
 
+func TestWaitForALeaderIsNoSignOfWrongResults(t *testing.T) {
+	run(t, "abort", func(b *bed) {
+		var waits []notice.Notice
+		b.brokers.Notice = func(n notice.Notice) { waits = append(waits, n) }
+		b.ok(b.restart())
+		b.lose(aborted)
+		b.ok(b.check(time.Hour))
+		isWait := func(n notice.Notice) bool { return strings.Contains(n.Problem, "the worker waits") }
+		if !slices.ContainsFunc(waits, isWait) || slices.ContainsFunc(waits, notice.Notice.MeansWrongResults) {
+			b.Errorf("got %v, want a notice of the wait, and none of wrong results", waits)
+		}
+	})
+}
+
 func TestWhatCannotBeRepairedHasANotice(t *testing.T) {
 	run(t, "no READ", func(b *bed) {
 		b.lose(aborted)
