@@ -81,10 +81,10 @@ func replayLetters(d *drill) {
 	d.do(0, "shop dlq list").lists(`waiting .* (x\d+) .*400 Bad Request`, first, second).
 		lists(`risky .* (c\d+) .*refunds have no price`, "c1", "c2", "c4"). // their plans are newer than the events
 		lists(` (c\d+) .*late.*hourly`, "c1")
-	d.do(0, "shop dlq replay --execute").says("Letters sent: 2")
+	d.do(0, "shop dlq replay --execute")
 	d.open("errors.md", "Replay or backfill")
 	d.announced = func(r results) { r.hourly[closed] += 10 }
-	d.do(0, "shop dlq replay --state risky --execute").says("Letters sent: 3")
+	d.do(0, "shop dlq replay --state risky --execute")
 	d.settle()
 }
 

@@ -178,7 +178,7 @@ func (g *Guard) settle(ctx context.Context) error {
 			return found[0].err()
 		}
 		if IsTemporary(err) && time.Since(began) >= patience {
-			// No marker is known to be lost. As a Marker, an outage would look like wrong results.
+			// A wait makes no result wrong. As a Marker, an outage would fire that alert.
 			g.brokers.Notice(notice.Notice{Kind: notice.OpenTransaction, Subject: subject,
 				Problem: "the worker waits until the end of its last transaction is confirmed: " + err.Error(),
 				Remedy:  "bring back the brokers that are down, and keep this instance's state directory until then"})

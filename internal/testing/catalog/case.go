@@ -155,7 +155,7 @@ type Observed struct {
 	Timing *Timing
 }
 
-// ErrMissing says that nothing is wrong, except that results which are due have not come.
+// ErrMissing says that nothing is wrong, except that due results or alerts have not come.
 var ErrMissing = errors.New("results are missing")
 
 // LongestWait returns how long a record may wait for others in each task on its way.
