@@ -256,9 +256,9 @@ func (lim *limits) watermarkOf(g *gate, input int) int64 {
 		return Never
 	case !lim.isInOrder(input): // the time of the partition is only that of its fastest writer
 		return g.watermarks[input].limit
-	case qs.IsDecoded(input):
+	case qs.HasTrustedHead(input):
 		return max(g.watermarks[input].limit, qs.PartitionTime(input), qs.HeadTime(input).At)
-	default:
+	default: // a head that may yet be dropped does not count, since limits never fall
 		return max(g.watermarks[input].limit, qs.PartitionTime(input))
 	}
 }

@@ -23,6 +23,15 @@ func (qs *Queues) Estimate(input int, r *Record, behind order.Behind) int64 {
 	return q.source.Estimate((&EventTime{At: -1}).Of(r), behind, q.rules(0))
 }
 
+// HasTrustedHead reports whether an input has a decoded head that will be taken with its time.
+func (qs *Queues) HasTrustedHead(input int) bool {
+	q := &qs.all[input]
+	return q.known && !q.time.Behind.MayBeWrong()
+}
+
+// AcceptDate says that the turn of an input's head has come, and that its date stands.
+func (qs *Queues) AcceptDate(input int) { qs.all[input].time.Behind.AcceptDate() }
+
 // IsTurnOpen reports whether further records of an input may change the turn of its head. A driver
 // that gives Add no ends must fetch them before it calls Process.
 func (qs *Queues) IsTurnOpen(input int) bool { return qs.all[input].isTurnOpen() }

@@ -46,12 +46,16 @@ type Behind struct {
 	seen        uint8
 	isOpen      bool
 	isWrong     bool
+	mayDrop     bool // the record is dated far enough ahead to be dropped, and is not accepted yet
 	// followsPlausible is set if the record may be dropped, and the one before it was plausible.
 	followsPlausible bool
 }
 
-// MayBeWrongInTurn reports whether IsWrongInTurn can be true. It needs no clock.
-func (b *Behind) MayBeWrongInTurn() bool { return b.followsPlausible }
+// MayBeWrong reports whether the date may yet prove wrong, by a later record or in its turn.
+func (b *Behind) MayBeWrong() bool { return b.mayDrop }
+
+// AcceptDate ends the doubt of MayBeWrong, whatever records follow.
+func (b *Behind) AcceptDate() { b.mayDrop, b.followsPlausible, b.isOpen = false, false, false }
 
 // IsWrongInTurn reports whether the date of a record that no later one has judged is wrong.
 func (b *Behind) IsWrongInTurn(at, wall int64) bool {
@@ -75,7 +79,6 @@ type Lookahead struct {
 	writtenAfter int64
 	// A row before this time is behind its partition, so it says nothing about a tombstone.
 	oldestRow int64
-	mayDrop   bool // it is dated far enough ahead for that
 }
 
 // LookAhead returns the Lookahead for the next record. Nearly always, it is not open.
@@ -89,7 +92,7 @@ func (s *Source) LookAhead(r Times, rules Rules) Lookahead {
 	if !mayHideRows && !mayBeWrong && !mayDrop {
 		return Lookahead{}
 	}
-	l := Lookahead{Behind: Behind{isOpen: true}, of: r, writtenAfter: s.writtenAfter(r), mayDrop: mayDrop}
+	l := Lookahead{Behind: Behind{isOpen: true, mayDrop: mayDrop}, of: r, writtenAfter: s.writtenAfter(r)}
 	l.followsPlausible = mayDrop && s.isPlausibleBefore(r)
 	if mayHideRows && rules.IsOrdered && s.hasTaken() {
 		l.oldestRow = s.written() - s.Skew - rules.MaxDelay

@@ -67,10 +67,11 @@ func (t *Set) redated(i int, r *input.Record) (e input.EventTime, ok bool) {
 // because the date may have come by then.
 func (t *Set) JudgeInTurn(i int) bool {
 	e := t.env.Queues.HeadTime(i)
-	if !e.Behind.MayBeWrongInTurn() || !e.Behind.IsWrongInTurn(e.At, t.env.Wall()) {
+	if !e.Behind.MayBeWrong() {
 		return false
 	}
-	if !e.Behind.IsWrongInTurn(e.At, t.checkedWall(e.At)) {
+	if !e.Behind.IsWrongInTurn(e.At, t.env.Wall()) || !e.Behind.IsWrongInTurn(e.At, t.checkedWall(e.At)) {
+		t.env.Queues.AcceptDate(i)
 		return false
 	}
 	r := t.env.Queues.Head(i)

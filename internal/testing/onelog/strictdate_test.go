@@ -196,3 +196,29 @@ func TestWrongDateAtTheEndIsDroppedBeforeItsTime(t *testing.T) {
 		w.expect("right=1")
 	})
 }
+
+// While the wrong date waits for its turn, the join holds nothing, so only the input limits the
+// clock of the windows.
+func TestWrongDateThatWaitsForItsTurnClosesNoWindow(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.send(rows, event{ID: "known"})
+		w.send(in, event{ID: "known"})
+		w.start(kolk.Config{}, strict(func(b *topology.Builder) {
+			prices := b.Table("prices", rows.InLogOrder(), few)
+			joined := b.Stream(in.InLogOrder()).LeftJoinTableWithin("joined", prices, 20*second, endLeft)
+			finals(joined.GroupByKey().Windowed(window.Tumbling(10 * second).Grace(2 * second)).Count("n"))
+		}))
+		w.until(31 * second)
+		w.send(in, event{ID: "known"})
+		w.Wait(second) // when the next record is decoded, it is within MaxAhead of the wall clock
+		w.send(in, event{ID: "wrong", At: time.Now().Add(minute + 500*ms)})
+		w.until(41 * second)
+		w.send(in, event{ID: "unknown"})
+		for _, at := range []time.Duration{55 * second, 2 * minute} {
+			w.until(at)
+			w.send(in, event{ID: "known"})
+		}
+		w.Wait(minute)
+		w.expect("known=01T00:00:00 1", "known=01T00:00:30 1", "unknown=01T00:00:40 1", "known=01T00:00:50 1")
+	})
+}
