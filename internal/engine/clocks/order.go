@@ -76,8 +76,11 @@ func (pl *places) stamped(topic string, at, notBefore int64, headers []input.Hea
 	if slices.Contains(pl.sorted, topic) {
 		return pl.withStamp(headers, pl.sortedStamp(at, notBefore))
 	}
+	if notBefore > 0 || !slices.Contains(pl.withLatePlaces, topic) {
+		return headers
+	}
 	place := pl.latePlace(at)
-	if place == 0 || notBefore > 0 || !slices.Contains(pl.withLatePlaces, topic) {
+	if place == 0 {
 		return headers
 	}
 	// After a deploy, the reader may sort the topic. The records around this one have no places.

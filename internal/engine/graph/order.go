@@ -115,7 +115,6 @@ func (g *Graph) PlanOrder() {
 		f.findUpstreamRanks()
 		f.findWriterDisorder()
 		f.findDelays()
-		f.findLatePlaces()
 		for _, x := range lookUps {
 			f.findLoads(x)
 			f.findJoinDeadlines(x)
@@ -158,33 +157,24 @@ func (g *Graph) findSorted() {
 	}
 }
 
-func (f *Flow) findDelays() {
-	for _, n := range f.Nodes {
-		delay, reached := f.delayOf(n)
-		if in := f.Input[n]; in != nil && in.HasUpstream() && !in.IsSorted {
-			delay, reached = AnyDelay, f.Downstream(nil, n)
-		}
-		for _, in := range f.inputsAmong(reached) {
-			in.Delay = max(in.Delay, delay)
-		}
-	}
-}
-
-// findLatePlaces sets HasLatePlaces. What an operator, a timer, a cycle or a user's topic has
+// findDelays sets Delay and HasLatePlaces. What an operator, a timer, a cycle or a user's topic has
 // delayed is behind its place by design, and windows must wait for it.
-func (f *Flow) findLatePlaces() {
+func (f *Flow) findDelays() {
 	for _, in := range f.inputsAmong(f.Nodes) {
 		in.HasLatePlaces = in.TakesAnyOrder
 	}
 	for _, n := range f.Nodes {
 		delay, reached := f.delayOf(n)
-		if in := f.Input[n]; in != nil && (in.Linked || in.ClosesCycle()) {
+		keepsLatePlaces := delay == NoDelay
+		if in := f.Input[n]; in != nil && in.HasUpstream() && !in.IsSorted {
 			delay, reached = AnyDelay, f.Downstream(nil, n)
+			keepsLatePlaces = keepsLatePlaces && !in.Linked && !in.ClosesCycle()
 		}
 		for _, in := range f.inputsAmong(reached) {
+			in.Delay = max(in.Delay, delay)
 			// The sink of HotKeys holds only records that are in time.
 			isOwnSink := slices.Contains(f.Before[in.Node], n)
-			in.HasLatePlaces = in.HasLatePlaces && (delay == NoDelay || isOwnSink)
+			in.HasLatePlaces = in.HasLatePlaces && (keepsLatePlaces || isOwnSink)
 		}
 	}
 }

@@ -164,11 +164,7 @@ func TestReconcileExcusesTheTimeInWhichAnInputWasSorted(t *testing.T) {
 			b.Stream(in).GroupByKey().Reduce("last", few, func(_, e event) event { return e }).
 				MapValues(func(e event) string { return e.Kind }).To(out)
 		}
-		r := w.start(kolk.Config{}, func(b *topology.Builder) {
-			*b = *topology.NewStrict(2 * second)
-			b.DefaultJSON()
-			last(b)
-		})
+		r := w.start(kolk.Config{}, strict(last))
 		w.send(in, event{ID: "a", Kind: "later"}, event{ID: "a", Kind: "earlier", At: time.Now().Add(-second)})
 		w.Wait(30 * second)
 		w.expect("a=earlier", "a=later")
