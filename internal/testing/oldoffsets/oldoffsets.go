@@ -36,12 +36,10 @@ func Overtaken(ctx context.Context, earlier kadm.OffsetResponses,
 	if err != nil {
 		return nil, err
 	}
-	// Each changelog is read once. After a commit between two reads, only some inputs of a task would
-	// get old offsets, but a coordinator applies a transaction as a whole.
-	changed := make(map[changelog.Range]bool)
+	var overtaken []kadm.OffsetResponse
+	changed := make(map[changelog.Range]bool) // so that each changelog is read once
 	for _, o := range earlier.Sorted() {
-		m, _ := meta.DecodeMeta(exactlyonce.SplitMetadata(o.Metadata)) // other metadata has no positions
-		hasChanged := false
+		m, hasChanged := decode(o.Metadata), false
 		for _, t := range topics.Sorted() {
 			from, ok := m.Position(meta.PositionKey(t.Topic, t.ID))
 			if !ok || hasChanged {
@@ -64,11 +62,33 @@ func Overtaken(ctx context.Context, earlier kadm.OffsetResponses,
 			changed[position] = hasChanged
 		}
 		if hasChanged {
+			overtaken = append(overtaken, o)
+		}
+	}
+	// A coordinator applies a transaction as a whole, so all inputs of a task are old or none. The
+	// topics of a pattern have no positions of their own.
+	for _, o := range earlier.Sorted() {
+		isOfItsTask := func(other kadm.OffsetResponse) bool {
+			return other.Partition == o.Partition && AreOfOneTask(other.Metadata, o.Metadata)
+		}
+		if topics.Has(o.Topic) && slices.ContainsFunc(overtaken, isOfItsTask) {
 			o.TopicID = topics[o.Topic].ID
 			all = append(all, o)
 		}
 	}
 	return all, nil
+}
+
+// AreOfOneTask reports whether the metadata of two offsets with the same partition number is from
+// one task.
+func AreOfOneTask(a, b string) bool {
+	others := decode(b).Inputs
+	return slices.ContainsFunc(decode(a).Inputs, func(input uint32) bool { return slices.Contains(others, input) })
+}
+
+func decode(metadata string) meta.Meta {
+	m, _ := meta.DecodeMeta(exactlyonce.SplitMetadata(metadata)) // other metadata has neither positions nor inputs
+	return m
 }
 
 // Commit overwrites offsets. It uses a transaction, since a group with members takes no other

@@ -72,18 +72,31 @@ func answerWith(group string, old []kadm.OffsetResponse) func(kmsg.Response) boo
 			for _, t := range g.Topics {
 				for i := range t.Partitions {
 					p := &t.Partitions[i]
-					for _, o := range old {
-						isOfTopic := t.Topic == o.Topic || t.TopicID == o.TopicID
-						if g.Group == group && isOfTopic && p.Partition == o.Partition && p.ErrorCode == 0 {
-							p.Offset, p.LeaderEpoch, p.Metadata = o.At, o.LeaderEpoch, &o.Metadata
-							isChanged = true
-						}
+					if o, ok := oldAnswer(&t, p, old); ok && g.Group == group && p.ErrorCode == 0 {
+						p.Offset, p.LeaderEpoch, p.Metadata = o.At, o.LeaderEpoch, &o.Metadata
+						isChanged = true
 					}
 				}
 			}
 		}
 		return isChanged
 	}
+}
+
+// oldAnswer returns the offset that replaces p, if its task has old ones. An input that the task
+// has first committed later gets none, because a coordinator applies a transaction as a whole.
+func oldAnswer(t *kmsg.OffsetFetchResponseGroupTopic, p *kmsg.OffsetFetchResponseGroupTopicPartition,
+	old []kadm.OffsetResponse) (_ kadm.Offset, isOld bool) {
+	for _, o := range old {
+		if p.Partition != o.Partition {
+			continue
+		}
+		if t.Topic == o.Topic || t.TopicID == o.TopicID {
+			return o.Offset, true
+		}
+		isOld = isOld || p.Metadata != nil && oldoffsets.AreOfOneTask(o.Metadata, *p.Metadata)
+	}
+	return kadm.Offset{At: -1, LeaderEpoch: -1}, isOld
 }
 
 // watchOldOffsets fails the history at a false notice of old offsets. It reads the log, since
