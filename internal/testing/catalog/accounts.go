@@ -29,6 +29,12 @@ type Kept struct {
 
 func (k Kept) reason() processor.Reason { return processor.Reason(k.Headers["kolk.reason"]) }
 
+// time returns the event time. Without its header that is 0, at which no node has got a record.
+func (k Kept) time() int64 {
+	at, _ := strconv.ParseInt(k.Headers["kolk.time"], 10, 64)
+	return at
+}
+
 // origin returns where the record was read, unless an operator has held it.
 func (k Kept) origin() (topic, partition, offset string) {
 	const prefix = "__streams.errors."
@@ -69,7 +75,8 @@ type account struct {
 	got, sent int
 	unmatched int // of got, those that a join must send even without a match
 	kept      []processor.Reason
-	// hasKeptCause is set if a record is kept that may have given these pairs: see mayPairAt.
+	// hasKeptCause is set if these records may come from one that is kept with another time: see
+	// mayPairAt and mayBeCopyOf.
 	hasKeptCause bool
 }
 
@@ -222,8 +229,7 @@ func (j *judge) judgeAccountsOf(n *node, sent map[*node][]rec, kept []Kept) erro
 		of(j.itemOf(r.key != "", r.time)).sent++
 	}
 	for _, k := range kept {
-		at, _ := strconv.ParseInt(k.Headers["kolk.time"], 10, 64) // without it, no node has got the record
-		x := j.itemOf(k.reason() != processor.NullKey, at)
+		x := j.itemOf(k.reason() != processor.NullKey, k.time())
 		if k.reason() == processor.Ahead {
 			x = item{string(WrongClock), decode(Record{Value: k.Value}).value}
 		}
@@ -232,7 +238,7 @@ func (j *judge) judgeAccountsOf(n *node, sent map[*node][]rec, kept []Kept) erro
 	var errs []error
 	inOrder := func(a, b item) int { return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.id, b.id)) }
 	for _, x := range slices.SortedFunc(maps.Keys(accounts), inOrder) {
-		isCause := func(k Kept) bool { return x.kind == "" && j.mayPairAt(n, k, x.id) }
+		isCause := func(k Kept) bool { return x.kind == "" && (j.mayPairAt(n, k, x.id) || n.mayBeCopyOf(k, x)) }
 		accounts[x].hasKeptCause = slices.ContainsFunc(kept, isCause)
 		errs = append(errs, j.judgeAccount(n, x, accounts[x]))
 	}
@@ -260,6 +266,30 @@ func (j *judge) mayPairAt(n *node, k Kept, at int64) bool {
 		}
 	}
 	return false
+}
+
+// mayBeCopyOf reports whether a kept record may also have reached a node as an item, by a branch
+// that sets times back. It is kept only for the first of them.
+func (n *node) mayBeCopyOf(k Kept, x item) bool {
+	if k.time() == x.id || !n.getsSeveralPerRecord() || !slices.Contains(n.reasonsFor(x), k.reason()) {
+		return false
+	}
+	setBacks := n.setBacks()
+	return slices.ContainsFunc(setBacks, func(by int64) bool { return slices.Contains(setBacks, x.id+by-k.time()) })
+}
+
+// setBacks returns all amounts by which the time of an input record may be earlier behind a node.
+func (n *node) setBacks() []int64 {
+	all := []int64{0}
+	for _, p := range n.leaders() {
+		all = append(all, p.setBacks()...)
+	}
+	for i := range len(all) {
+		if n.has(shifts) {
+			all = append(all, all[i]+n.span)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(all)))
 }
 
 // judgeAccount demands that the records of an item add up.
