@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -107,6 +108,28 @@ func TestAlertsOfBadRecordsAreFalseWithoutThem(t *testing.T) {
 	for _, about := range []string{"estimated times", "reason null_key", "reason late"} {
 		if c.CheckExact(o.Outputs, nil, []Alert{{"operator n02, " + about, "from in-n00"}}, 0, nil) == nil {
 			t.Errorf("an alert with %s passes", about)
+		}
+	}
+}
+
+func TestKeptRecordStandsOnlyForItsCopiesWithEarlierOrLaterTimes(t *testing.T) {
+	c := example("Builder.Stream Stream.MapRecordValues Stream.Merge Builder.Table Stream.JoinTable", "0/a@1")
+	earlier, join := c.nodes[1], c.nodes[4]
+	earlier.is |= shifts
+	for _, x := range []struct {
+		reason processor.Reason
+		apart  int64
+		want   bool
+	}{
+		{processor.NoRow, earlier.span, true},
+		{processor.NoRow, -earlier.span, true},
+		{processor.NoRow, earlier.span - 1, false},
+		{processor.NoRow, 0, false}, // its own account counts it
+		{processor.NullKey, earlier.span, false},
+	} {
+		k := Kept{Headers: map[string]string{"kolk.reason": string(x.reason), "kolk.time": strconv.FormatInt(epoch, 10)}}
+		if got := join.mayBeCopyOf(k, item{"", epoch + x.apart}); got != x.want {
+			t.Errorf("%+v: got %v", x, got)
 		}
 	}
 }

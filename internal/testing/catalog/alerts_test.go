@@ -3,6 +3,7 @@
 package catalog
 
 import (
+	"errors"
 	"testing"
 	"time"
 )
@@ -41,5 +42,16 @@ func TestWrongResultOfAStrictCaseNeedsAnAlertThatNamesTheSlowInput(t *testing.T)
 		if err := gravest(j.judgeOrder(), j.judgeAlerts()); (err == nil) != x.passes {
 			t.Errorf("%s: the verdict is %v; want it to pass: %v", name, err, x.passes)
 		}
+	}
+}
+
+func TestWrongClockNeedsAnAlertThatNamesItsInput(t *testing.T) {
+	c := example(priced, prices, func(choices []choice) { choices[2].badInput = WrongClock })
+	if err := c.newJudge(Observed{}).judgeAlerts(); !errors.Is(err, ErrMissing) {
+		t.Errorf("without an alert, the verdict is %v", err)
+	}
+	named := Alert{"operator in-n02-source, reason ahead", "1 of the last 2 records, from in-n02, were dated ahead"}
+	if err := c.newJudge(Observed{Alerts: []Alert{named}}).judgeAlerts(); err != nil {
+		t.Error(err)
 	}
 }
