@@ -121,8 +121,9 @@ type lateOption struct{ stateMark }
 
 // UnmatchedLate makes a LeftJoin or OuterJoin send unmatched records at the same moments as Kafka
 // Streams. Kafka Streams looks for them only now and then, so they may wait up to twice as long.
-// Use the option to compare the output of both systems. The results are the same, except that some
-// records find a match while they wait longer. All other operators ignore the option.
+// Use the option with NewUnordered, to compare the output of both systems. The results are the
+// same, except that some records find a match while they wait longer. Topologies of New and
+// NewStrict ignore the option, and so do all other operators.
 func UnmatchedLate() StateOption { return lateOption{} }
 
 // joinFuncs return the functions of a join for one task. left and right are nil if unmatched
@@ -217,6 +218,9 @@ func (j *streamJoin) add(left, right *flow, results types, opts []StateOption) b
 	}
 	if !j.spec.HasGrace() {
 		j.spec = j.spec.WithGrace(b.strict.Grace())
+	}
+	if b.strict != nil { // else the other keys of a task, and timing, would decide when a result is due
+		o.unmatchedLate = false
 	}
 	// If the right stream is missing or belongs to another Builder, sameBuilder reports the fault
 	// below.

@@ -91,10 +91,7 @@ func (c *Case) referenceWithoutEnd(backlog int) (*reference, error) {
 // downstream. In a task that has no such record they go on, so it may send these results.
 func (c *Case) earlyResultsOf(n *node) func(rec) bool {
 	isHeldBack := func(m *node) bool { return m.has(holds) && m.isBehind }
-	hasStragglers := func(m *node) bool { return m.uses(stragglers) }
-	// UnmatchedLate looks for due records only now and then, and a straggler changes when.
-	looksSeldom := n.follows(func(m *node) bool { return m.uses("UnmatchedLate") && m.follows(hasStragglers) })
-	if !looksSeldom && (c.partitions == 1 || !n.follows(isHeldBack)) {
+	if c.partitions == 1 || !n.follows(isHeldBack) {
 		return func(rec) bool { return false }
 	}
 	newest := slices.Max(c.newestByBurst(n))

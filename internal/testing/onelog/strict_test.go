@@ -384,3 +384,21 @@ func TestDevIgnoresTheDelayOfStrict(t *testing.T) {
 		t.Errorf("exits with %d:\n%s", code, &printed)
 	}
 }
+
+// Behind a topic that the topology writes itself, only its records move the clock of a join. Kafka
+// Streams would look for unmatched records at 12 s, and not again before 19 s.
+func TestUnmatchedLateDelaysNoResultInEventTimeOrder(t *testing.T) {
+	d := topologytest.New(t, build(t, strict(func(b *topology.Builder) {
+		via := topology.JSONTopic[event]("via")
+		b.Stream(in).To(via)
+		numbers(b.Stream(via).LeftJoin("pairs", b.Stream(other), window.Within(10*second).Grace(0), endLeft,
+			topology.UnmatchedLate()))
+	})))
+	for i, at := range []time.Duration{0, 4 * second, 9 * second, 12 * second, 16 * second} {
+		d.Input(in).SendAt(d.At(at), text(int64(i)), event{At: d.At(at)})
+		d.CatchUp()
+	}
+	if got := d.Output(out).Map(); len(got) != 2 || got["0"] == "" || got["1"] == "" {
+		t.Errorf("got %v, want the keys 0 and 1", got)
+	}
+}
