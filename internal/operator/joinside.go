@@ -149,6 +149,9 @@ func (j *joinWaits) sendDue(r *engine.Rec) {
 // wait up to twice as long as necessary.
 func (j *joinWaits) sendDueLate(r *engine.Rec, wait int64) {
 	now := j.time.Now()
+	if *j.minTime < 0 && j.oldest() != never { // an earlier build had no UnmatchedLate, or ignored it
+		*j.minTime = j.oldest()
+	}
 	if *j.minTime < 0 || span.Add(span.Add(*j.minTime, wait), j.spec.Grace()) >= now {
 		return
 	}

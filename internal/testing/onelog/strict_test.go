@@ -402,3 +402,21 @@ func TestUnmatchedLateDelaysNoResultInEventTimeOrder(t *testing.T) {
 		t.Errorf("got %v, want the keys 0 and 1", got)
 	}
 }
+
+func TestUnmatchedLateSendsTheRecordsThatAnOrderedBuildHasLeft(t *testing.T) {
+	join := func(b *topology.Builder) {
+		numbers(b.Stream(in).LeftJoin("pairs", b.Stream(other), window.Within(10*second).Grace(0), endLeft,
+			topology.UnmatchedLate()))
+	}
+	inWorld(t, 1, func(w *world) {
+		app := w.start(kolk.Config{}, strict(join))
+		w.send(in, event{ID: "alone", N: 1})
+		w.Wait(8 * second)
+		w.OK(app.Stop())
+		w.start(kolk.Config{}, join)
+		w.Wait(minute)
+		w.send(other, event{ID: "later"})
+		w.Wait(5 * second)
+		w.expect("alone=1")
+	})
+}
