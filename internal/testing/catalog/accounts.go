@@ -271,25 +271,30 @@ func (j *judge) mayPairAt(n *node, k Kept, at int64) bool {
 // mayBeCopyOf reports whether a kept record may also have reached a node as an item, by a branch
 // that sets times back. It is kept only for the first of them.
 func (n *node) mayBeCopyOf(k Kept, x item) bool {
-	if k.time() == x.id || !n.getsSeveralPerRecord() || !slices.Contains(n.reasonsFor(x), k.reason()) {
+	if !n.getsSeveralPerRecord() || !slices.Contains(n.reasonsFor(x), k.reason()) {
 		return false
 	}
-	setBacks := n.setBacks()
-	return slices.ContainsFunc(setBacks, func(by int64) bool { return slices.Contains(setBacks, x.id+by-k.time()) })
-}
-
-// setBacks returns all amounts by which the time of an input record may be earlier behind a node.
-func (n *node) setBacks() []int64 {
-	all := []int64{0}
-	for _, p := range n.leaders() {
-		all = append(all, p.setBacks()...)
-	}
-	for i := range len(all) {
-		if n.has(shifts) {
-			all = append(all, all[i]+n.span)
+	apart := []int64{0} // how far the times of two copies may differ
+	for i, p := range n.upstream() {
+		isNew := !slices.Contains(n.upstream()[:i], p)
+		partsCopies := p.getsSeveralPerRecord() || n.hasPathAround(p) // else it moves all alike
+		if !isNew || !p.has(shifts) || !partsCopies {
+			continue
+		}
+		for _, by := range slices.Clone(apart) {
+			apart = append(apart, by-p.span, by+p.span)
 		}
 	}
-	return slices.Compact(slices.Sorted(slices.Values(all)))
+	return x.id != k.time() && slices.Contains(apart, x.id-k.time())
+}
+
+// hasPathAround reports whether the records that pass p also reach a node without passing it.
+func (n *node) hasPathAround(p *node) bool {
+	if n == p {
+		return false
+	}
+	isBeforeIt := slices.Contains(p.upstream(), n)
+	return isBeforeIt || slices.ContainsFunc(n.leaders(), func(m *node) bool { return m.hasPathAround(p) })
 }
 
 // judgeAccount demands that the records of an item add up.

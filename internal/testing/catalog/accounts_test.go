@@ -116,6 +116,9 @@ func TestKeptRecordStandsOnlyForItsCopiesWithEarlierOrLaterTimes(t *testing.T) {
 	c := example("Builder.Stream Stream.MapRecordValues Stream.Merge Builder.Table Stream.JoinTable", "0/a@1")
 	earlier, join := c.nodes[1], c.nodes[4]
 	earlier.is |= shifts
+	keptAs := func(r processor.Reason) Kept {
+		return Kept{Headers: map[string]string{"kolk.reason": string(r), "kolk.time": strconv.FormatInt(epoch, 10)}}
+	}
 	for _, x := range []struct {
 		reason processor.Reason
 		apart  int64
@@ -127,9 +130,12 @@ func TestKeptRecordStandsOnlyForItsCopiesWithEarlierOrLaterTimes(t *testing.T) {
 		{processor.NoRow, 0, false}, // its own account counts it
 		{processor.NullKey, earlier.span, false},
 	} {
-		k := Kept{Headers: map[string]string{"kolk.reason": string(x.reason), "kolk.time": strconv.FormatInt(epoch, 10)}}
-		if got := join.mayBeCopyOf(k, item{"", epoch + x.apart}); got != x.want {
+		if got := join.mayBeCopyOf(keptAs(x.reason), item{"", epoch + x.apart}); got != x.want {
 			t.Errorf("%+v: got %v", x, got)
 		}
+	}
+	c.nodes[2].parents = []*node{earlier, earlier}
+	if join.mayBeCopyOf(keptAs(processor.NoRow), item{"", epoch + earlier.span}) {
+		t.Error("copies that part after their time was set back count as having other times")
 	}
 }

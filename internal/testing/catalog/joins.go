@@ -143,7 +143,8 @@ func joinStreams(kind joinKind) func(*batch) {
 				var values [2]*int64
 				values[side] = &r.value
 				w := exactly(r.with(pair(values[0], values[1]))).at(r.time + wait + b.grace + 1)
-				if b.uses("UnmatchedLate") { // it may wait once more, as long as records are kept
+				// It may wait once more, as long as records are kept.
+				if b.uses("UnmatchedLate") && (!b.IsStrict || b.WasUnordered) {
 					w.due, w.isEarlyToo = w.due+earlier+b.span+b.grace, true
 				}
 				b.expect(w.optionalIf(hasPartner[side][i] || b.mayBeDropped(r.time, r.time)))
