@@ -20,7 +20,7 @@ type InputOffset struct {
 // Offsets returns the present offsets of all inputs, for the next commit. Their metadata has what
 // the next owner of the task needs to know.
 func (t *Task) Offsets() []InputOffset {
-	t.queues.FollowMatches()
+	t.queues.FollowMatches(t.clocks.View().PartitionTime)
 	t.carried.FollowMatches()
 	out, remarked := make([]InputOffset, len(t.Sub.Inputs)), t.remarksInput()
 	for i := range t.Sub.Inputs {

@@ -49,7 +49,7 @@ func (view View) FindStaleLimit() string {
 	for _, g := range view.limits.active {
 		at := g.least(func(i int) int64 {
 			if view.limits.isInOrder(i) && view.queues.IsDecoded(i) { // a record that waits counts only at its turn
-				return max(g.watermarks[i].limit, view.queues.PartitionTime(i))
+				return max(g.watermarks[i].limit, view.sources.partitionTime(i))
 			}
 			return view.limits.watermarkOf(g, i)
 		}).At

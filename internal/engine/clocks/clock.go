@@ -235,9 +235,11 @@ func (ag *agenda) noteForward(n *graph.Node, at int64, isEarlier, isWatched bool
 	}
 }
 
+// noteOldest takes the event time of a record into account for View.OldestTaken.
+func (ag *agenda) noteOldest(at int64) { ag.oldestTaken = min(ag.oldestTaken, at) }
+
 // take moves the stream time and the task's clocks to the event time of a record.
 func (ag *agenda) take(at int64) {
-	ag.oldestTaken = min(ag.oldestTaken, at)
 	if at <= ag.newest {
 		return
 	}

@@ -5,7 +5,7 @@ import "github.com/kolkstreams/kolk/internal/engine/meta"
 // BeforeStart takes the metadata of an input's committed offset before the queues and carried.Facts
 // do. It returns the trusted time of the partition.
 func (cs *Clocks) BeforeStart(input int, m *meta.Meta) (trusted int64) {
-	cs.agenda.startTimes(input, m)
+	cs.agenda.startTimes(input, m, cs.sources.committedTime(m))
 	return cs.sources.startTrust(input, m)
 }
 
@@ -68,7 +68,8 @@ func (cs *Clocks) NoteHolds() { cs.limits.noteHolds() }
 // Save adds the times to the metadata of an input's offset. marks has those of other parts. They
 // are left out with all marks if the rest of the metadata implies them.
 func (cs *Clocks) Save(input int, m *meta.Meta, marks *meta.Marks) {
-	if cs.agenda.streamTime != cs.agenda.newest {
+	// Without it, the next owner would take the time of a tombstone for the stream time.
+	if cs.agenda.streamTime != cs.agenda.newest || m.PartitionTime > cs.agenda.newest {
 		m.Times.Stream = meta.Some(cs.agenda.streamTime)
 	}
 	cs.limits.writeMarks(input, m, marks)

@@ -257,9 +257,9 @@ func (lim *limits) watermarkOf(g *gate, input int) int64 {
 	case !lim.isInOrder(input): // the time of the partition is only that of its fastest writer
 		return g.watermarks[input].limit
 	case qs.HasTrustedHead(input):
-		return max(g.watermarks[input].limit, qs.PartitionTime(input), qs.HeadTime(input).At)
+		return max(g.watermarks[input].limit, lim.sources.partitionTime(input), lim.sources.headTime(input))
 	default: // a head that may yet be dropped does not count, since limits never fall
-		return max(g.watermarks[input].limit, qs.PartitionTime(input))
+		return max(g.watermarks[input].limit, lim.sources.partitionTime(input))
 	}
 }
 

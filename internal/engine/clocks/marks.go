@@ -143,7 +143,7 @@ func (lim *limits) committableWatermark(input int) int64 {
 	if !lim.isInOrder(input) {
 		return lim.gateOfInput(input).watermarks[input].limit
 	}
-	return lim.queues.PartitionTime(input)
+	return lim.sources.partitionTime(input)
 }
 
 // readMarks takes over what writeMarks has added, or what stands for it in the offset of an earlier

@@ -12,7 +12,8 @@ import (
 
 // ledClocks says which clocks follow the places.
 type ledClocks struct {
-	led [][]ledClock // by input; nil before the first record
+	led    [][]ledClock // by input; nil before the first record
+	timers [][]ledClock // those of led that belong to timers and TTLs
 	// The clocks of an input are at this time already.
 	lastInput int
 	lastTime  int64
@@ -32,12 +33,17 @@ func newLedClock(g *gate) ledClock {
 
 func (gl *goals) findLedClocks() {
 	o := &gl.ledClocks
-	o.led, o.lastInput = make([][]ledClock, len(gl.sub.Inputs)), -1
+	o.led, o.timers = make([][]ledClock, len(gl.sub.Inputs)), make([][]ledClock, len(gl.sub.Inputs))
+	o.lastInput = -1
 	for _, g := range gl.limits.gates {
 		c := newLedClock(g)
 		for i, in := range gl.sub.Inputs {
-			if g.IsLedBy(in.Node) {
-				o.led[i] = append(o.led[i], c)
+			if !g.IsLedBy(in.Node) {
+				continue
+			}
+			o.led[i] = append(o.led[i], c)
+			if g.time != nil && g.time.ofTask {
+				o.timers[i] = append(o.timers[i], c)
 			}
 		}
 	}
@@ -56,7 +62,11 @@ func (gl *goals) advanceToPlace(input int) bool {
 	isDone := input == o.lastInput && s.Time == o.lastTime
 	// An inexact place says nothing about the next records. Nor does the time of another clock,
 	// such as the Kafka timestamp of a tombstone under TimedBy. Either could make records late.
-	if isDone || len(o.led[input]) == 0 || !s.IsWatermark() {
+	led := o.led[input]
+	if !s.IsWatermark() {
+		led = o.timers[input]
+	}
+	if isDone || len(led) == 0 || !s.LeadsTimers() {
 		return false
 	}
 	at := gl.promiseOf(input, s.Time)
@@ -66,14 +76,14 @@ func (gl *goals) advanceToPlace(input int) bool {
 	gl.places.beginPlace(input)
 	for i := range gl.sub.Inputs {
 		promise := gl.promiseOf(i, at)
-		for _, c := range o.led[input] {
+		for _, c := range led {
 			c.raiseWatermark(i, promise)
 		}
 	}
 	// A clock that has moved may end a hold, and so let the next one go on.
 	for isFirst := true; ; isFirst = false {
 		gl.limits.computeLimits()
-		isBehind, hasNewGoal := gl.lead(input, at)
+		isBehind, hasNewGoal := gl.lead(led, at)
 		isStuck := !hasNewGoal && !isFirst // the last pass has ended no hold
 		if !isBehind || isStuck {
 			break
@@ -82,7 +92,9 @@ func (gl *goals) advanceToPlace(input int) bool {
 			return true
 		}
 	}
-	o.lastInput, o.lastTime = input, at
+	if s.IsWatermark() { // else the next record of this time must still move the operators
+		o.lastInput, o.lastTime = input, at
+	}
 	return false
 }
 
@@ -95,9 +107,9 @@ func (gl *goals) promiseOf(input int, place int64) int64 {
 	return gl.queues.Promise(input, place, most, gl.limits.surveys.last)
 }
 
-// lead lets the clocks of an input go to a time, as far as the holds upstream allow.
-func (gl *goals) lead(input int, at int64) (isBehind, hasNewGoal bool) {
-	for _, c := range gl.ledClocks.led[input] {
+// lead lets some clocks go to a time, as far as the holds upstream allow.
+func (gl *goals) lead(led []ledClock, at int64) (isBehind, hasNewGoal bool) {
+	for _, c := range led {
 		if c.time == nil || c.time.Now() >= at || gl.keepsOwnTime(c) {
 			continue
 		}

@@ -91,7 +91,7 @@ func (cs *Clocks) Before(input int) bool {
 	if cs.isOrdered && cs.goals.advanceToPlace(input) {
 		return true
 	}
-	return cs.limits.looksAhead && cs.limits.advanceBefore(cs.queues.HeadTime(input).At)
+	return cs.limits.looksAhead && cs.limits.advanceBefore(cs.sources.headTime(input))
 }
 
 // Take takes the head of an input from the queues, and moves the task's clocks to its time. The
@@ -109,7 +109,8 @@ func (cs *Clocks) Take(input int) {
 	time := cs.queues.HeadTime(input)
 	cs.limits.noteLag(input, time.At)
 	cs.sources.noteTaken(input, time.At, time.HasOtherClock)
-	cs.agenda.take(time.At)
+	cs.agenda.noteOldest(time.At)
+	cs.agenda.take(cs.sources.headTime(input))
 }
 
 // After does what the record has made due, when the operators have had it.

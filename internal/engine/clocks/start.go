@@ -10,9 +10,10 @@ import (
 // A new owner takes its clocks from the committed offsets, one input after the other. Each time
 // only rises, so the order of the inputs does not matter.
 
-// startTimes takes the stream time from an input's offset, before carried.Facts.Start.
-func (ag *agenda) startTimes(input int, m *meta.Meta) {
-	ag.newest = max(ag.newest, m.PartitionTime)
+// startTimes takes the stream time from an input's offset, before carried.Facts.Start. newest is
+// the time of the records before it.
+func (ag *agenda) startTimes(input int, m *meta.Meta, newest int64) {
+	ag.newest = max(ag.newest, newest)
 	ag.streamTime = max(ag.streamTime, m.ResumedTime())
 	for slot := range ag.sub.Stores {
 		if ag.sub.Inputs[input].Feeds(slot) {

@@ -29,6 +29,9 @@ func (view View) NudgedTo() int64 { return *view.agenda.nudged }
 // Newest returns the largest event time that the task has read, or -1.
 func (view View) Newest() int64 { return view.agenda.newest }
 
+// PartitionTime returns how far the records of an input have moved the task's clocks, in ms.
+func (view View) PartitionTime(input int) int64 { return view.sources.partitionTime(input) }
+
 // OldestTaken returns the least event time of the records since the last commit, or Never.
 func (view View) OldestTaken() int64 { return view.agenda.oldestTaken }
 

@@ -43,12 +43,13 @@ func (qs *Queues) Start(input int, next, end int64, m *meta.Meta, trusted int64)
 // records again.
 func (qs *Queues) RestorePartitionTime(input int, at int64) { qs.all[input].partitionTime = at }
 
-// FollowMatches brings the partition times of anchors as far as their topics have come.
-func (qs *Queues) FollowMatches() {
+// FollowMatches brings the partition times of anchors as far as their topics have come. timeOf
+// returns that for an input.
+func (qs *Queues) FollowMatches(timeOf func(input int) int64) {
 	for i := range qs.all {
 		if q := &qs.all[i]; q.in.IsMatch() {
 			anchor := &qs.all[slices.Index(qs.config.Sub.Inputs, q.in.Match.Anchor)]
-			anchor.partitionTime = max(anchor.partitionTime, q.partitionTime)
+			anchor.partitionTime = max(anchor.partitionTime, timeOf(i))
 		}
 	}
 }

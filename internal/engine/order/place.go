@@ -106,16 +106,23 @@ const (
 	// Lagging is set in a topic that takes any order. Only a record that is further behind its place
 	// than the delay has a stamp there, by which windows decide whether it is late.
 	Lagging
+	// Plausible is set beside OtherClock if a punctual producer or the next row supports the estimate.
+	// Timers and TTLs then go to the place, or the other keys of the task would decide what is due
+	// before a tombstone.
+	Plausible
 )
 
 // IsWatermark reports whether clocks may go to the time of a place with these flags.
 func (f Flags) IsWatermark() bool { return f&(Inexact|OtherClock) == 0 }
 
+// LeadsTimers reports whether the clocks of timers and TTLs may go to the time of such a place.
+func (f Flags) LeadsTimers() bool { return f.IsWatermark() || f&(Inexact|Plausible) == Plausible }
+
 // Postpone moves a replayed record to the place of its replay, unless it has a later one. No clock
 // goes there, or the records behind it would be late.
 func (s *Stamp) Postpone(to int64) {
 	if s.Time < to {
-		s.Time, s.Flags = to, s.Flags|OtherClock
+		s.Time, s.Flags = to, s.Flags&^Plausible|OtherClock
 	}
 }
 

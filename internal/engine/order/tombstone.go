@@ -13,6 +13,9 @@ package order
 //	the next row is of April             that says nothing, so the row after it decides
 //	the next row is of June 1, 9:10      the tombstone goes at 9:05, as if no row follows
 //
+// With ordering, its timestamp moves no timer or TTL. Its place does, unless the row before it was
+// not punctual and none follows: the import may go on.
+//
 // Without ordering, a tombstone goes at its timestamp, unless it hides an old row and the other
 // inputs of its task are in the past too. It goes at its timestamp, after all history, if no row
 // follows within 100 records, or if a clock of the topology may go by its time.
@@ -58,7 +61,11 @@ func (s *Source) nextTombstone(r Times, behind Behind, rules Rules) Turn {
 	if rules.isPastWall(at, ClockSkew) {
 		at = 0
 	}
-	return Turn{Time: s.TimeOf(r.Offset, at), Flags: OtherClock, pastEnd: pastEnd}
+	flags := OtherClock
+	if rules.IsOrdered && (behind.hasWitness || !s.needsNextRow(r, rules)) {
+		flags |= Plausible
+	}
+	return Turn{Time: s.TimeOf(r.Offset, at), Flags: flags, pastEnd: pastEnd}
 }
 
 // IsInDoubt reports whether the record is a tombstone that goes either at Time or at its timestamp.

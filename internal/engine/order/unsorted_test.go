@@ -81,7 +81,8 @@ func TestPlaceOfASortedSource(t *testing.T) {
 		{"at the delay", Times{Offset: 9, At: 8000, Timestamp: 10_000}, 8000, Unsorted},
 		{"straggler", Times{Offset: 9, At: 7999, Timestamp: 10_000}, 8000, Unsorted | Straggler},
 		{"loaded first", Times{Offset: 4, At: 1, Timestamp: 10_000}, 10_000, Unsorted},
-		{"tombstone", Times{Offset: 9, At: 9000, Timestamp: 9000, HasOtherClock: true}, 10_000, Unsorted | OtherClock},
+		{"tombstone", Times{Offset: 9, At: 9000, Timestamp: 9000, HasOtherClock: true}, 10_000,
+			Unsorted | OtherClock | Plausible},
 	} {
 		at, flags := s.Loosen(c.r, s.Next(c.r, Behind{}, Rules{IsOrdered: true}), 2000)
 		if at != c.at || flags != c.flags {

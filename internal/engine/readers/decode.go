@@ -102,7 +102,7 @@ func (t *Set) beginDecoding(i int, r *input.Record) {
 // peek at the records behind.
 func (t *Set) setTime(i int, at int64, e *input.EventTime) {
 	e.At, e.HasOtherClock = at, t.hasOtherClock
-	if t.env.Sub.Inputs[i].Sorts != nil {
+	if t.env.Queues.IsSorted(i) {
 		e.HasOtherClock = t.env.Queues.HeadStamp(i).Flags&order.OtherClock != 0
 	}
 	if t.env.Queues.HasTurns(i) {

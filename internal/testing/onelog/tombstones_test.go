@@ -1,0 +1,133 @@
+//go:build scenarios
+
+package onelog
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/topology/topologytest"
+	"github.com/kolkstreams/kolk/window"
+)
+
+// Under TimedBy, a tombstone has only its Kafka timestamp. In an import, that is today.
+
+func TestImportedTombstoneLetsNoRowExpire(t *testing.T) {
+	tables := map[string]func(b *topology.Builder) topology.Table[string, event]{
+		"sorted": func(b *topology.Builder) topology.Table[string, event] {
+			return b.Table("prices", rows, store.TTL(day))
+		},
+		"in log order": func(b *topology.Builder) topology.Table[string, event] {
+			return b.Table("prices", rows.InLogOrder(), store.TTL(day))
+		},
+		"behind a repartition topic": func(b *topology.Builder) topology.Table[string, event] {
+			return b.Stream(rows).Repartition("first").Repartition("second").ToTable("prices", store.TTL(day))
+		},
+		"of a pattern": func(b *topology.Builder) topology.Table[string, event] {
+			return b.StreamMatching(rows.InLogOrder(), "^rows$", 1).ToTable("prices", store.TTL(day))
+		},
+	}
+	for name, table := range tables {
+		priced := strict(func(b *topology.Builder) {
+			numbers(b.Stream(in).JoinTable(table(b), func(_, price event) event { return price }))
+		})
+		for _, then := range []string{"a row", "a pause", "a restart"} {
+			t.Run(name+"/"+then, func(t *testing.T) {
+				inWorld(t, 1, func(w *world) {
+					lastMonth := w.at(-30 * day)
+					w.send(rows, event{ID: "tea", N: 1, At: lastMonth})
+					w.produce(tombstone(rows, "jam"))
+					if then == "a row" {
+						w.send(rows, event{ID: "ham", N: 2, At: lastMonth.Add(hour)})
+					}
+					app := w.start(kolk.Config{}, priced)
+					w.Wait(30 * second)
+					if then == "a restart" {
+						w.OK(app.Stop())
+						w.start(kolk.Config{}, priced)
+					}
+					w.send(in, event{ID: "tea", At: lastMonth.Add(2 * hour)})
+					w.Wait(30 * second)
+					w.expect("tea=1")
+				})
+			})
+		}
+	}
+}
+
+func TestImportedTombstoneEndsNeitherAWaitForARowNorAHistory(t *testing.T) {
+	price := func(_, price event) event { return price }
+	for name, join := range map[string]func(*topology.Builder) stream{
+		"wait": func(b *topology.Builder) stream {
+			return b.Stream(in).JoinTableWithin("joined", b.Table("prices", rows, few), hour, price)
+		},
+		"history": func(b *topology.Builder) stream {
+			return b.Stream(in).JoinAsOf(b.VersionedTable("prices", rows, few, day), price)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				at := func(d time.Duration) time.Time { return w.at(d - 30*day) }
+				w.send(rows, event{ID: "ham", At: at(0)})
+				w.produce(tombstone(rows, "jam"))
+				w.send(rows, event{ID: "ham", At: at(2 * minute)}, event{ID: "tea", N: 1, At: at(3 * minute)})
+				w.start(kolk.Config{}, strict(func(b *topology.Builder) { numbers(join(b)) }))
+				if name == "wait" {
+					w.send(in, event{ID: "tea", At: at(0)})
+				} else {
+					w.send(rows, event{ID: "tea", N: 2, At: at(5 * minute)})
+					w.Wait(minute)
+					w.send(in, event{ID: "tea", At: at(4 * minute)})
+				}
+				w.Wait(minute)
+				w.expect("tea=1")
+			})
+		})
+	}
+}
+
+// The join sends the unmatched record after the later one that has a row.
+func TestImportedTombstoneClosesNoWindowBehindAWaitingJoin(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.start(kolk.Config{}, strict(func(b *topology.Builder) {
+			orders := b.Stream(in.InLogOrder())
+			orders.ToTable("orders", few)
+			joined := orders.LeftJoinTableWithin("joined", b.Table("prices", rows.InLogOrder(), few), 20*second, endLeft)
+			finals(joined.GroupByKey().Windowed(window.Tumbling(10 * second).Grace(0)).Count("n"))
+		}))
+		yesterday := w.at(-day)
+		w.send(rows, event{ID: "known", At: yesterday})
+		w.send(in, event{ID: "known", At: yesterday})
+		w.produce(tombstone(in, "gone"))
+		w.send(in, event{ID: "unknown", At: yesterday.Add(11 * second)}, event{ID: "known", At: yesterday.Add(25 * second)},
+			event{ID: "known", At: yesterday.Add(2 * minute)})
+		w.Wait(minute)
+		w.expect("known=31T00:00:00 1", "unknown=31T00:00:10 1", "known=31T00:00:20 1")
+	})
+}
+
+// With two partitions, a watermark limits the clock of the TTL, and no record has raised it.
+func TestRowExpiresBeforeItsTombstoneInAnyTask(t *testing.T) {
+	latest := topology.JSONTopic[event]("latest")
+	top := build(t, strict(func(b *topology.Builder) {
+		b.Stream(in.Repartitioned()).ToTable("rows", store.TTL(8*second)).To(latest)
+	}))
+	for _, partitions := range []int{1, 2} {
+		d := topologytest.New(t, top, topologytest.Partitions(partitions), topologytest.RandomSpeeds(1))
+		d.Input(in).SendAt(d.At(0), "ann", event{At: d.At(0)})
+		d.Input(in).SendNullAt(d.At(9500*ms), "ann")
+		d.Input(in).SendAt(d.At(20*second), "ann", event{At: d.At(20 * second)})
+		d.CatchUp()
+		var times []string
+		for _, r := range d.Output(latest).Take() {
+			times = append(times, r.Time.Sub(d.At(0)).String())
+		}
+		if got, want := strings.Join(times, " "), "0s 9s 9.5s 20s"; got != want {
+			t.Errorf("%d partitions: the results are at %s, want %s", partitions, got, want)
+		}
+	}
+}
