@@ -187,7 +187,8 @@ func (c *base) Metadata() (Metadata, bool) {
 
 // StreamTime returns the largest event time that the task has received, or the zero time before the
 // first record. Downstream of a repartition topic, or of an operator that holds records back, it
-// stays at an earlier time for as long as older records may still be on their way.
+// stays at an earlier time for as long as older records may still be on their way. So it does for
+// the Kafka timestamp of a tombstone under topology.Topic.TimedBy, except with NewUnordered.
 func (c *base) StreamTime() time.Time {
 	if at := engine.TaskOf(&c.contextNode).Clocks().StreamTime(engine.NodeOf(&c.contextNode)); at >= 0 {
 		return instant(at)

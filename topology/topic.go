@@ -98,8 +98,8 @@ func (t *topicSpec) describe(name string, key, value any) bool {
 // If the value is null and the serde is not serde.Optional, f is not called and the record keeps
 // its timestamp. Among the records of a stream, such a tombstone goes earlier by as long as the row
 // before it took to reach Kafka, if that was within the delay. Between two older rows, as in an
-// import, it goes just before the second. If the exact moment matters, write a row that has its own
-// time and says "deleted".
+// import, it goes just before the second. Timers, TTLs and windows go by that estimate, except with
+// NewUnordered. If the exact moment matters, write a row that has its own time and says "deleted".
 //
 //go:noinline
 func (t Topic[K, V]) TimedBy(f func(K, V) time.Time) Topic[K, V] {

@@ -15,8 +15,9 @@ type agenda struct {
 	registered
 
 	streamTime  int64  // see Clocks.StreamTime
-	newest      int64  // the largest event time that the task has read; -1 before the first record
+	newest      int64  // the largest sources.headTime that the task has taken; -1 before the first record
 	oldestTaken int64  // see View.OldestTaken
+	most        int64  // see limitOperators; Never between records
 	nudged      *int64 // see meta.Marks.Nudged
 	leastLimit  *int64 // the least limit of all clocks, which the stream time does not pass
 
@@ -66,7 +67,7 @@ type committedTimes struct {
 
 func (ag *agenda) open(h *host, leastLimit *int64) {
 	stores := len(h.sub.Stores)
-	*ag = agenda{host: h, streamTime: -1, newest: -1, leastLimit: leastLimit, formerHold: Never,
+	*ag = agenda{host: h, streamTime: -1, newest: -1, leastLimit: leastLimit, formerHold: Never, most: Never,
 		processors: make(map[*graph.Node]*taskClock), writers: make([]*Clock, stores),
 		restored: make([]restored, stores), storeClocks: make([]*taskClock, stores),
 		steps:  steps{stepMark: stepMark{input: -1}},

@@ -22,6 +22,7 @@ type Clock struct {
 	// received is the largest event time of the clock's records. It is the same variable as now for an
 	// operator of a task without limits, and limit is nil then.
 	received, limit *int64
+	most            *int64 // agenda.most; nil if ofTask
 	// doneUpTo is the time up to which everything that was due has been done. An operator's store
 	// expires entries by this time, because the operator still needs them for results that are due
 	// later.
@@ -45,7 +46,8 @@ type link struct {
 // newClock returns the clock of the operator that writes a store.
 func (ag *agenda) newClock(store, suffix string) *Clock {
 	name := store + suffix
-	o := &Clock{name: name, store: store, now: ag.carried.OperatorClock(name), nudged: -1, waitedUpTo: -1}
+	o := &Clock{name: name, store: store, now: ag.carried.OperatorClock(name), most: &ag.most, nudged: -1,
+		waitedUpTo: -1}
 	o.received, o.doneUpTo = o.now, *o.now
 	if ag.hasPlannedLimits {
 		o.received = ag.carried.OperatorClock(store + meta.ReceivedSuffix)
@@ -76,6 +78,7 @@ func (o *Clock) Received() int64 { return *o.received }
 
 // Observe takes the event time of a record into account, and reports whether the clock has moved.
 func (o *Clock) Observe(at int64) bool {
+	at = min(at, *o.most)
 	if at <= *o.now {
 		return false
 	}
@@ -230,10 +233,24 @@ func (ag *agenda) noteForward(n *graph.Node, at int64, isEarlier, isWatched bool
 	}
 	// A time that the processor has chosen counts as one that the task has read. That of a timer does
 	// not: it follows from a clock.
-	if at > ag.newest && ag.inTimer != KeyedTimers && ag.inTimer != PeriodicTimers {
+	if at > ag.newest && ag.inTimer != KeyedTimers && ag.inTimer != PeriodicTimers && !ag.hasRead(at) {
 		*c.sent = max(*c.sent, at)
 	}
 }
+
+// hasRead reports whether the task has taken a record of at least some time. Unlike newest, that
+// counts the timestamps of tombstones, which a processor passes on without having chosen them.
+func (ag *agenda) hasRead(at int64) bool {
+	for i := range ag.sub.Inputs {
+		if at <= ag.queues.PartitionTime(i) {
+			return true
+		}
+	}
+	return false
+}
+
+// limitOperators says how far the present record may move the clocks of operators.
+func (ag *agenda) limitOperators(most int64) { ag.most = most }
 
 // noteOldest takes the event time of a record into account for View.OldestTaken.
 func (ag *agenda) noteOldest(at int64) { ag.oldestTaken = min(ag.oldestTaken, at) }

@@ -73,7 +73,7 @@ func (ag *agenda) forgetFormerHold() { ag.formerHold = Never }
 // rollbackTimes returns to the last commit. The clocks themselves are numbers of carried.Facts.
 func (ag *agenda) rollbackTimes() {
 	ag.streamTime, ag.newest = ag.committed.stream, ag.committed.newest
-	ag.steps = steps{stepMark: ag.committed.steps}
+	ag.steps, ag.most = steps{stepMark: ag.committed.steps}, Never
 	for _, c := range ag.taskClocks {
 		c.nudged = -1
 	}

@@ -60,8 +60,8 @@ func (gl *goals) advanceToPlace(input int) bool {
 		gl.places.noteSetBack()
 	}
 	isDone := input == o.lastInput && s.Time == o.lastTime
-	// An inexact place says nothing about the next records. Nor does the time of another clock,
-	// such as the Kafka timestamp of a tombstone under TimedBy. Either could make records late.
+	// An inexact place says nothing about the next records, and could make them late. So could the
+	// estimate for a tombstone under TimedBy, which leads at most timers and TTLs.
 	led := o.led[input]
 	if !s.IsWatermark() {
 		led = o.timers[input]

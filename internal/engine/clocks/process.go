@@ -95,7 +95,7 @@ func (cs *Clocks) Before(input int) bool {
 }
 
 // Take takes the head of an input from the queues, and moves the task's clocks to its time. The
-// operators move their own when they get it.
+// operators move their own when they get it. sourcetime.go has the exception for tombstones.
 func (cs *Clocks) Take(input int) {
 	cs.agenda.beginStep()
 	if cs.isOrdered {
@@ -111,10 +111,14 @@ func (cs *Clocks) Take(input int) {
 	cs.sources.noteTaken(input, time.At, time.HasOtherClock)
 	cs.agenda.noteOldest(time.At)
 	cs.agenda.take(cs.sources.headTime(input))
+	if time.HasOtherClock && cs.isOrdered {
+		cs.agenda.limitOperators(cs.sources.estimateOfHead(input))
+	}
 }
 
 // After does what the record has made due, when the operators have had it.
 func (cs *Clocks) After() {
+	cs.agenda.limitOperators(Never)
 	cs.agenda.runStreamItems()
 	cs.agenda.settle()
 	cs.limits.noteMovedHolds()

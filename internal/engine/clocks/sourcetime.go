@@ -48,8 +48,17 @@ func (src *sources) mostAtEnd(input int) int64 {
 }
 
 // With ordering, the Kafka timestamp of a tombstone under TimedBy is part of its partition's time,
-// because a restore goes by that. But it moves no clock of the task and raises no limit: in an
-// import, it would empty all stores with a TTL. The next three methods leave it out.
+// because a restore goes by that. But it moves no clock and raises no limit: in an import, it would
+// empty all stores with a TTL, and close all windows. The next four methods leave it out.
+
+// estimateOfHead returns how far such a tombstone moves the clocks of operators.
+func (src *sources) estimateOfHead(input int) int64 {
+	at := src.partitionTime(input)
+	if s := src.queues.HeadStamp(input); s.LeadsTimers() {
+		return max(at, s.Time)
+	}
+	return at
+}
 
 // headTime returns the time to which the decoded head of an input moves the clocks of the task.
 func (src *sources) headTime(input int) int64 {

@@ -26,7 +26,7 @@ type View struct {
 // NudgedTo returns the latest time to which a nudge has moved a clock, in ms; -1 if none has.
 func (view View) NudgedTo() int64 { return *view.agenda.nudged }
 
-// Newest returns the largest event time that the task has read, or -1.
+// Newest returns the largest PartitionTime, or -1.
 func (view View) Newest() int64 { return view.agenda.newest }
 
 // PartitionTime returns how far the records of an input have moved the task's clocks, in ms.

@@ -13,8 +13,8 @@ package order
 //	the next row is of April             that says nothing, so the row after it decides
 //	the next row is of June 1, 9:10      the tombstone goes at 9:05, as if no row follows
 //
-// With ordering, its timestamp moves no timer or TTL. Its place does, unless the row before it was
-// not punctual and none follows: the import may go on.
+// With ordering, its timestamp moves no clock. Its place does, unless the row before it was not
+// punctual and none follows: the import may go on.
 //
 // Without ordering, a tombstone goes at its timestamp, unless it hides an old row and the other
 // inputs of its task are in the past too. It goes at its timestamp, after all history, if no row

@@ -141,4 +141,6 @@ func (t *Set) EndSnapshot() {
 
 // PartitionTime returns the largest event time, in ms, that the partition of the record which is
 // being decoded has had; -1 if it has had none.
-func (t *Set) PartitionTime() int64 { return t.env.Queues.PartitionTime(t.env.Current.Rec().Input) }
+func (t *Set) PartitionTime() int64 {
+	return t.env.Clocks.View().PartitionTime(t.env.Current.Rec().Input)
+}

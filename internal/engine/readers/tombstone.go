@@ -6,7 +6,7 @@ import "github.com/kolkstreams/kolk/internal/engine/input"
 // the time of the partition and no offset, as if a timer sent it. Call it between two records.
 func (t *Set) TakeTombstone(i int, key []byte) error {
 	queues, reader := t.env.Queues, t.sources[i].reader
-	r := &input.Record{Key: key, Time: max(queues.PartitionTime(i), 0), Offset: queues.Next(i)}
+	r := &input.Record{Key: key, Time: max(t.env.Clocks.View().PartitionTime(i), 0), Offset: queues.Next(i)}
 	if queues.IsDecoded(i) { // the reader holds the head, which would be processed as a tombstone
 		defer t.peekTime(i, queues.Head(i))
 	}

@@ -54,7 +54,7 @@ func TestDeleteOfAnExpiredRowHasTheSameTimeAfterAnyGap(t *testing.T) {
 	}
 }
 
-// The place of a tombstone under TimedBy is no watermark, but its timestamp moves the task's time.
+// The place of a tombstone under TimedBy is no watermark, but it moves the clock of a TTL.
 func TestDeleteOfAnExpiredRowHasTheSameTimeBeforeATombstone(t *testing.T) {
 	timed := loneRows.TimedBy(func(_, row string) time.Time {
 		at, _ := time.Parse(time.RFC3339, row)

@@ -90,6 +90,59 @@ func TestImportedTombstoneEndsNeitherAWaitForARowNorAHistory(t *testing.T) {
 	}
 }
 
+func TestImportedTombstoneMovesNoClockOfAnOperator(t *testing.T) {
+	changes := func(b *topology.Builder) stream {
+		return b.Table("prices", rows, few).Changes(func(key string, _ topology.Change[event]) event {
+			return event{ID: key}
+		})
+	}
+	hourly := func(s stream) { finals(s.GroupByKey().Windowed(window.Tumbling(hour).Grace(0)).Count("n")) }
+	const counted = "tea=02T00:00:00 3"
+	for name, c := range map[string]struct {
+		declare job
+		want    string
+	}{
+		"window": {func(b *topology.Builder) { hourly(changes(b)) }, counted},
+		"nudge behind a processor": {func(b *topology.Builder) {
+			passed := changes(b).ProcessValues("pass", func() relay { return relay{} }).Stream
+			hourly(passed.Filter(func(key string, _ event) bool { return key == "tea" }))
+		}, counted},
+		"Throttle": {func(b *topology.Builder) {
+			numbers(b.Table("prices", rows, few).Throttle("hourly", hour).Stream())
+		}, "tea=3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				at := func(d time.Duration) time.Time { return w.at(d - 30*day) }
+				w.start(kolk.Config{}, strict(c.declare))
+				w.send(rows, event{ID: "tea", N: 1, At: at(minute)})
+				w.produce(tombstone(rows, "jam"))
+				w.send(rows, event{ID: "tea", N: 2, At: at(2 * minute)})
+				w.Wait(2 * minute)
+				w.send(rows, event{ID: "tea", N: 3, At: at(3 * minute)}, event{ID: "ham", At: at(3 * hour)})
+				w.Wait(2 * minute)
+				w.expect(c.want)
+			})
+		})
+	}
+}
+
+func TestFillTimeLeavesOutAnImportedTombstone(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		lastMonth := w.at(-30 * day)
+		w.send(rows, event{ID: "tea", N: 1, At: lastMonth})
+		w.produce(tombstone(rows, "jam"), record(rows, event{ID: "undated"}))
+		w.send(rows, event{ID: "ham", At: lastMonth.Add(hour)})
+		w.send(in, event{ID: "tea", At: lastMonth.Add(2 * hour)})
+		w.start(kolk.Config{}, strict(func(b *topology.Builder) {
+			prices := b.Table("prices", rows, store.TTL(day), topology.FillTime())
+			numbers(b.Stream(in).JoinTable(prices, func(_, price event) event { return price }))
+		}))
+		w.Wait(minute)
+		w.expect("tea=1")
+	})
+}
+
 // The join sends the unmatched record after the later one that has a row.
 func TestImportedTombstoneClosesNoWindowBehindAWaitingJoin(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
