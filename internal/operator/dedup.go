@@ -36,7 +36,7 @@ func Deduplicate[K comparable, V any, ID comparable](
 	// Ids from before floor are forgotten, even if a longer horizon would include them.
 	floor := t.Carried().OperatorClock(name + ":floor")
 	d := &dedup[ID]{rows: rows, horizon: horizon, width: horizon + 1, clock: t.Clocks().Time(name, timeSuffix), input: -1,
-		overtaken: t.Drops().Node(n).Overtaken()}
+		clocks: t.Clocks(), overtaken: t.Drops().Node(n).Overtaken()}
 	t.Clocks().AddItem(clocks.Item{Node: n, Time: d.clock})
 	noKeys, late, duplicates := t.Drops().Of(n, string(processor.NullKey)), t.Drops().Of(n, string(processor.Late)),
 		t.Drops().Of(n, string(processor.Duplicate))
@@ -80,6 +80,7 @@ type dedup[ID comparable] struct {
 	horizon   int64
 	width     int64 // length of a cell
 	clock     *clocks.Clock
+	clocks    *clocks.Operators
 	value     []byte // buffer
 	overtaken *int64 // counts the records that are dropped for a later one
 
@@ -120,7 +121,7 @@ func (d *dedup[ID]) isDuplicate(id ID, at int64, m mark) bool {
 			return true
 		}
 	}
-	if later := span.Add(cell, d.width); later <= d.clock.Received() {
+	if later := span.Add(cell, d.width); later <= d.clock.Received() || d.clocks.HasRead(later) {
 		if first, _, ok := d.rows.set.Find(later); ok && first <= span.Add(at, d.horizon) {
 			*d.overtaken++
 			return true

@@ -77,6 +77,7 @@ func (o *Clock) Now() int64 { return *o.now }
 func (o *Clock) Received() int64 { return *o.received }
 
 // Observe takes the event time of a record into account, and reports whether the clock has moved.
+// For a tombstone under TimedBy, an ordered task takes no more than its estimate.
 func (o *Clock) Observe(at int64) bool {
 	at = min(at, *o.most)
 	if at <= *o.now {
@@ -233,13 +234,16 @@ func (ag *agenda) noteForward(n *graph.Node, at int64, isEarlier, isWatched bool
 	}
 	// A time that the processor has chosen counts as one that the task has read. That of a timer does
 	// not: it follows from a clock.
-	if at > ag.newest && ag.inTimer != KeyedTimers && ag.inTimer != PeriodicTimers && !ag.hasRead(at) {
+	if at > ag.newest && ag.inTimer != KeyedTimers && ag.inTimer != PeriodicTimers && !ag.passesOn(at) {
 		*c.sent = max(*c.sent, at)
 	}
 }
 
+// passesOn reports whether a time is that of the present record, as the task has read it.
+func (ag *agenda) passesOn(at int64) bool { return at == ag.current.Rec().Time && ag.hasRead(at) }
+
 // hasRead reports whether the task has taken a record of at least some time. Unlike newest, that
-// counts the timestamps of tombstones, which a processor passes on without having chosen them.
+// counts the timestamps of tombstones.
 func (ag *agenda) hasRead(at int64) bool {
 	for i := range ag.sub.Inputs {
 		if at <= ag.queues.PartitionTime(i) {

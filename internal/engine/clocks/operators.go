@@ -68,6 +68,10 @@ func (op *Operators) ExpiredBy(r *current.Rec) int64 {
 	return max(r.Time, op.places.stamper.Time())
 }
 
+// HasRead reports whether the task has taken a record of at least some time. After a tombstone
+// under TimedBy, that may be later than Clock.Received.
+func (op *Operators) HasRead(at int64) bool { return op.agenda.hasRead(at) }
+
 // LatePlace returns the place of the present record if it may be late by that place, or else 0.
 // Drop records only by Rec.LatePlace: this one also has those that were delayed by design.
 func (op *Operators) LatePlace() int64 {

@@ -61,7 +61,7 @@ func (gl *goals) advanceToPlace(input int) bool {
 	}
 	isDone := input == o.lastInput && s.Time == o.lastTime
 	// An inexact place says nothing about the next records, and could make them late. So could the
-	// estimate for a tombstone under TimedBy, which leads at most timers and TTLs.
+	// estimate for a tombstone under TimedBy. Only timers and TTLs go there before the record.
 	led := o.led[input]
 	if !s.IsWatermark() {
 		led = o.timers[input]

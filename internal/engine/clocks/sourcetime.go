@@ -53,7 +53,7 @@ func (src *sources) mostAtEnd(input int) int64 {
 
 // estimateOfHead returns how far such a tombstone moves the clocks of operators.
 func (src *sources) estimateOfHead(input int) int64 {
-	at := src.partitionTime(input)
+	at := max(src.partitionTime(input), 0) // a clock without a time counts as holding nothing
 	if s := src.queues.HeadStamp(input); s.LeadsTimers() {
 		return max(at, s.Time)
 	}

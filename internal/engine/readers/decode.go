@@ -139,8 +139,7 @@ func (t *Set) EndSnapshot() {
 	t.env.Queues.EndLoad(t.env.Current.Rec().Input, t.env.Current.Rec().Offset)
 }
 
-// PartitionTime returns the largest event time, in ms, that the partition of the record which is
-// being decoded has had; -1 if it has had none.
+// PartitionTime is clocks.View.PartitionTime for the input of the record which is being decoded.
 func (t *Set) PartitionTime() int64 {
 	return t.env.Clocks.View().PartitionTime(t.env.Current.Rec().Input)
 }

@@ -127,6 +127,26 @@ func TestImportedTombstoneMovesNoClockOfAnOperator(t *testing.T) {
 	}
 }
 
+// The entry of the tombstone is later than the clock, and in the next cell of the store.
+func TestDeduplicateFindsTheEntryOfATombstone(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.start(kolk.Config{}, strict(func(b *topology.Builder) {
+			changes := b.Table("prices", rows.InLogOrder(), few).Changes(func(string, topology.Change[event]) event {
+				return event{}
+			})
+			numbers(changes.Deduplicate("once", minute, func(key string, _ event) string { return key }))
+		}))
+		const width = 60_001
+		nextCell := time.UnixMilli(w.at(2*minute).UnixMilli() / width * width)
+		w.Wait(time.Until(nextCell) + second)
+		w.send(rows, event{ID: "tea", At: nextCell.Add(-10 * second)})
+		w.produce(tombstone(rows, "jam"))
+		w.send(rows, event{ID: "jam", At: nextCell.Add(-5 * second)})
+		w.Wait(minute)
+		w.expect("tea=0", "jam=0")
+	})
+}
+
 func TestFillTimeLeavesOutAnImportedTombstone(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		lastMonth := w.at(-30 * day)
