@@ -86,7 +86,8 @@ func UntilWindowCloses() WindowUntil { return until{closes: true} }
 
 // Throttle sends at most one update per row in each period d of event time. A row waits from its
 // first update until stream time is d past that update. Then its last update is sent, with that
-// update's time and headers.
+// update's time and headers. Except with NewUnordered, it is also sent before a later update of the
+// row that is d past the first.
 //
 //	updates of a row        1 at 10:00:00, 2 at 10:00:20, 3 at 10:00:50
 //	Throttle with a minute  3, sent when stream time is 10:01:00
@@ -107,9 +108,9 @@ func (t Table[K, V]) Throttle[D duration](name string, d D, opts ...BufferOption
 	return Table[K, V]{suppressTable(t.t, name, name, until{limit: time.Duration(d)}, gather(t.t.at.b, opts))}
 }
 
-// Suppress does what the operator of the same name does in Kafka Streams: same results, same bytes
-// in the changelog. It is for applications that come from Kafka Streams and have rows in the
-// buffer. New applications should use Throttle, which is simpler.
+// Suppress does what the operator of the same name does in Kafka Streams: same bytes in the
+// changelog, and with NewUnordered the same results. It is for applications that come from Kafka
+// Streams and have rows in the buffer. New applications should use Throttle, which is simpler.
 //
 // Only the last update of a row waits, and deletes wait too. The row is sent when its first waiting
 // update is as old as u says. Its age is counted from the largest event time that has reached

@@ -42,6 +42,9 @@ type suppressor[K comparable, V any] struct {
 	next   engine.Receive[K, Change[V]]
 	isNull func(V) bool
 	keyBuf []byte
+	// dueRow is the row of keyBuf that wait has taken out because of isDueBefore.
+	dueRow    buffer.Value
+	hasDueRow bool
 }
 
 // Suppress returns the function that holds back the updates of a table. Of all updates that a row
@@ -76,7 +79,9 @@ func Suppress[K comparable, V any](
 			x.work.Finish()
 		}
 		x.time.Observe(r.Time)
-		if !run(r) {
+		ok := run(r)
+		x.sendDueRow(r)
+		if !ok {
 			return
 		}
 		passes := !waits && s.SendsDeletes
@@ -100,6 +105,11 @@ func (s *suppressor[K, V]) wait(r *engine.Rec, k K, c Change[V]) bool {
 	if s.work.HasYielded() && s.meetsDue(r, k, key) {
 		s.work.Finish()
 	}
+	earlier, isWaiting := s.rows.Find(key)
+	if isWaiting && s.isDueBefore(earlier.Since, min(r.Time, s.time.Received())) {
+		s.dueRow, s.hasDueRow = s.rows.Take(key), true
+		isWaiting = false
+	}
 	update := bufferedValue(s.task, r)
 	if update.Topic == "" {
 		update.Offset, update.Partition = -1, -1
@@ -107,7 +117,7 @@ func (s *suppressor[K, V]) wait(r *engine.Rec, k K, c Change[V]) bool {
 	update.Old = s.bytes(c.Old, (c.HasOld || c.OldIsInitial) && !(s.Sessions && c.HasNew))
 	update.New = s.bytes(c.New, c.HasNew)
 	erasure := r.Erasure
-	if earlier, ok := s.rows.Find(key); ok {
+	if isWaiting {
 		_, replaced := current.CutErasure(earlier.Headers)
 		erasure = cmp.Or(erasure, replaced)
 		if update.Prior, update.Since = earlier.Prior, earlier.Since; s.Since == nil {
@@ -128,6 +138,22 @@ func (s *suppressor[K, V]) wait(r *engine.Rec, k K, c Change[V]) bool {
 	}
 	s.rows.Put(key, &update)
 	return true
+}
+
+// isDueBefore reports whether a row that waits since a time goes before an update of it. In one log
+// it does if it is due by then. The clock may be behind both, as when the wall clock has released
+// them from an InOrder, and a pause of the input would decide whether the row is sent.
+func (s *suppressor[K, V]) isDueBefore(since, update int64) bool {
+	return s.Since == nil && since <= span.Sub(update, s.Wait) && s.task.Env().Plan.IsOneLog()
+}
+
+// sendDueRow is called after wait. Any earlier, a join that looks the row up would find the next
+// update in the table upstream.
+func (s *suppressor[K, V]) sendDueRow(r *engine.Rec) {
+	if s.hasDueRow {
+		s.hasDueRow = false
+		s.sendTaken(r, s.keyBuf, &s.dueRow, false)
+	}
 }
 
 // meetsDue reports whether an update would replace a row that is due, or would itself be due.
@@ -232,6 +258,10 @@ func (s *suppressor[K, V]) limits() string {
 // isErased is set if the row is being erased from the buffer.
 func (s *suppressor[K, V]) send(r *engine.Rec, key []byte, isErased bool) {
 	update := s.rows.Take(key)
+	s.sendTaken(r, key, &update, isErased)
+}
+
+func (s *suppressor[K, V]) sendTaken(r *engine.Rec, key []byte, update *buffer.Value, isErased bool) {
 	if update.New == nil && !s.SendsDeletes {
 		return
 	}

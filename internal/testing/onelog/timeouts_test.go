@@ -70,6 +70,22 @@ func TestTimerFiresBetweenTheRecordsThatInOrderReleases(t *testing.T) {
 	})
 }
 
+// No record follows, so the wall clock releases both updates, and the watermark stays before them.
+func TestThrottleSendsARowBetweenTheRecordsThatInOrderReleases(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.send(in, event{ID: "tea", N: 1, At: w.at(-20 * second)}, event{ID: "tea", N: 2, At: w.at(-10 * second)})
+		w.start(kolk.Config{}, strict(func(b *topology.Builder) {
+			seldom := b.Stream(in).InOrder("sorted", 15*second).ToTable("last", few).Throttle("seldom", 10*second)
+			both := func(sent, found event) event { return event{N: 10*sent.N + found.N} }
+			numbers(seldom.Join(seldom.MapValues(func(e event) event { return e }), both).Stream())
+		}))
+		w.Wait(minute)
+		w.send(in, event{ID: "ham"})
+		w.Wait(minute)
+		w.expect("tea=11", "tea=11", "tea=22", "tea=22") // one for each side of the join
+	})
+}
+
 // One payment is in time, and is on the broker when the application comes back.
 func TestWallTimerWaitsForTheRecordsOfTheDowntime(t *testing.T) {
 	for name, route := range map[string]func(stream) stream{

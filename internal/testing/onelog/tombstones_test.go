@@ -127,6 +127,20 @@ func TestImportedTombstoneMovesNoClockOfAnOperator(t *testing.T) {
 	}
 }
 
+func TestImportedTombstoneReplacesAThrottledRow(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		lastMonth := w.at(-30 * day)
+		w.send(rows, event{ID: "tea", N: 1, At: lastMonth})
+		w.produce(tombstone(rows, "tea"))
+		w.send(rows, event{ID: "ham", N: 2, At: lastMonth.Add(second)}, event{ID: "jam", At: lastMonth.Add(hour)})
+		w.start(kolk.Config{}, strict(func(b *topology.Builder) {
+			numbers(b.Table("prices", rows, few).Throttle("seldom", minute).Stream())
+		}))
+		w.Wait(minute)
+		w.expect("ham=2")
+	})
+}
+
 // The entry of the tombstone is later than the clock, and in the next cell of the store.
 func TestDeduplicateFindsTheEntryOfATombstone(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
