@@ -93,16 +93,18 @@ func (p *Plan) OfProcessor(s *graph.Sub, n *graph.Node) *Clock {
 	return c
 }
 
-// rivalsOf returns the sources whose records meet the results of a processor in its task, also as
-// the rows of a join. In one log they lead its clock, or they would overtake timers that are due.
-func (p *Plan) rivalsOf(s *graph.Sub, processor *graph.Node) (sources []*graph.Node) {
+// rivalsOf returns the sources whose records meet the results of a node in its task, also as the
+// rows of a join. In one log they lead its clock, or they would overtake the timers or the deletes
+// that are due.
+func (p *Plan) rivalsOf(s *graph.Sub, sender *graph.Node) (sources []*graph.Node) {
+	getsResults := func(n *graph.Node) bool { return slices.Contains(n.Upstream(), sender) }
 	for _, n := range s.Nodes {
-		if !slices.Contains(n.Upstream(), processor) {
-			continue
-		}
 		met := []*graph.Node{n}
 		for _, store := range slices.Concat(n.Lookups, n.Stores, n.Together) {
 			met = append(met, p.flow.Writers[store]...)
+		}
+		if !slices.ContainsFunc(met, getsResults) {
+			continue
 		}
 		for _, m := range met {
 			sources = append(sources, p.sourcesOf(m)...)
@@ -114,7 +116,11 @@ func (p *Plan) rivalsOf(s *graph.Sub, processor *graph.Node) (sources []*graph.N
 // OfStore returns the clock by which the entries of a store expire.
 func (p *Plan) OfStore(s *graph.Sub, store string) *Clock {
 	users := p.users(s, store)
-	return p.ofTask(s, slices.Concat(users[:min(1, len(users))], p.readers[store]), users)
+	c := p.ofTask(s, slices.Concat(users[:min(1, len(users))], p.readers[store]), users)
+	if len(users) > 0 && p.expiring(users[0]) != nil { // a copy of a row stays until its delete comes
+		c.rivals = p.rivalsOf(s.Declared(), users[0])
+	}
+	return c
 }
 
 // ofTask returns a clock that goes by all records of the task. With a limit, only the records that

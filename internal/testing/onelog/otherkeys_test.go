@@ -150,3 +150,21 @@ func TestStreamThatIsAheadStillAsksForItsRows(t *testing.T) {
 		}
 	}
 }
+
+// The copy has no TTL, so it keeps the row until the delete comes. No other row moves the clock.
+func TestStoredCopyOfAnExpiredRowIsDeletedBeforeALaterRecord(t *testing.T) {
+	top := loneTopology(t, func(b *topology.Builder) {
+		copied := b.Table("rows", loneRows.Repartitioned(), store.TTL(8*time.Second)).
+			MapValues(func(row string) string { return row })
+		copied.Stored("copy")
+		b.Stream(loneEvents).JoinTable(copied, loneRow).To(loneResults)
+	})
+	d := topologytest.New(t, top, topologytest.Partitions(2), topologytest.RandomSpeeds(1))
+	d.Input(loneRows).SendAt(d.At(0), "ann", "row")
+	d.Input(loneEvents).SendAt(d.At(time.Second), "ann", "in time")
+	d.Input(loneEvents).SendAt(d.At(20*time.Second), "ann", "too late")
+	d.CatchUp()
+	results := d.Output(loneResults)
+	results.Next("ann", "row")
+	results.None()
+}
