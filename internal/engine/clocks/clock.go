@@ -22,7 +22,7 @@ type Clock struct {
 	// received is the largest event time of the clock's records. It is the same variable as now for an
 	// operator of a task without limits, and limit is nil then.
 	received, limit *int64
-	most            *int64 // agenda.most; nil if ofTask
+	agenda          *agenda // nil if ofTask
 	// doneUpTo is the time up to which everything that was due has been done. An operator's store
 	// expires entries by this time, because the operator still needs them for results that are due
 	// later.
@@ -46,7 +46,7 @@ type link struct {
 // newClock returns the clock of the operator that writes a store.
 func (ag *agenda) newClock(store, suffix string) *Clock {
 	name := store + suffix
-	o := &Clock{name: name, store: store, now: ag.carried.OperatorClock(name), most: &ag.most, nudged: -1,
+	o := &Clock{name: name, store: store, now: ag.carried.OperatorClock(name), agenda: ag, nudged: -1,
 		waitedUpTo: -1}
 	o.received, o.doneUpTo = o.now, *o.now
 	if ag.hasPlannedLimits {
@@ -77,9 +77,9 @@ func (o *Clock) Now() int64 { return *o.now }
 func (o *Clock) Received() int64 { return *o.received }
 
 // Observe takes the event time of a record into account, and reports whether the clock has moved.
-// For a tombstone under TimedBy, an ordered task takes no more than its estimate.
+// tombstone.go has the exception.
 func (o *Clock) Observe(at int64) bool {
-	at = min(at, *o.most)
+	at = o.agenda.believedTime(at)
 	if at <= *o.now {
 		return false
 	}
@@ -238,23 +238,6 @@ func (ag *agenda) noteForward(n *graph.Node, at int64, isEarlier, isWatched bool
 		*c.sent = max(*c.sent, at)
 	}
 }
-
-// passesOn reports whether a time is that of the present record, as the task has read it.
-func (ag *agenda) passesOn(at int64) bool { return at == ag.current.Rec().Time && ag.hasRead(at) }
-
-// hasRead reports whether the task has taken a record of at least some time. Unlike newest, that
-// counts the timestamps of tombstones.
-func (ag *agenda) hasRead(at int64) bool {
-	for i := range ag.sub.Inputs {
-		if at <= ag.queues.PartitionTime(i) {
-			return true
-		}
-	}
-	return false
-}
-
-// limitOperators says how far the present record may move the clocks of operators.
-func (ag *agenda) limitOperators(most int64) { ag.most = most }
 
 // noteOldest takes the event time of a record into account for View.OldestTaken.
 func (ag *agenda) noteOldest(at int64) { ag.oldestTaken = min(ag.oldestTaken, at) }

@@ -163,7 +163,7 @@
 //
 // Each type answers one question, and knows only those before it:
 //
-//	sources  Which time of an input can be trusted?       future.go
+//	sources  Which time of an input can be trusted?       future.go, tombstone.go
 //	agenda   What is due, and when does a step end?       agenda.go, item.go, clock.go, advance.go
 //	places   Which place do the results get?              order.go
 //	limits   How far may each clock go?                   limit.go, survey.go, idle.go, stale.go

@@ -98,6 +98,9 @@ func (pl *places) sortedStamp(at, notBefore int64) order.Stamp {
 	default:
 		s = pl.stamper.OfClock(at, reached)
 	}
+	if pl.agenda.isTimeOfTombstone(at) { // the reader's clocks would go there
+		s.Flags |= order.OtherClock
+	}
 	if notBefore > 0 {
 		s.Defer(notBefore)
 	}

@@ -95,7 +95,7 @@ func (cs *Clocks) Before(input int) bool {
 }
 
 // Take takes the head of an input from the queues, and moves the task's clocks to its time. The
-// operators move their own when they get it. sourcetime.go has the exception for tombstones.
+// operators move their own when they get it. tombstone.go has the exception.
 func (cs *Clocks) Take(input int) {
 	cs.agenda.beginStep()
 	if cs.isOrdered {

@@ -47,45 +47,6 @@ func (src *sources) mostAtEnd(input int) int64 {
 	return progress.MostAtEnd(src.trustedTime(input), src.inputs[input].advances.wall, src.env.Wall())
 }
 
-// With ordering, the Kafka timestamp of a tombstone under TimedBy is part of its partition's time,
-// because a restore goes by that. But it moves no clock and raises no limit: in an import, it would
-// empty all stores with a TTL, and close all windows. The next four methods leave it out.
-
-// estimateOfHead returns how far such a tombstone moves the clocks of operators.
-func (src *sources) estimateOfHead(input int) int64 {
-	at := max(src.partitionTime(input), 0) // a clock without a time counts as holding nothing
-	if s := src.queues.HeadStamp(input); s.LeadsTimers() {
-		return max(at, s.Time)
-	}
-	return at
-}
-
-// headTime returns the time to which the decoded head of an input moves the clocks of the task.
-func (src *sources) headTime(input int) int64 {
-	t := src.queues.HeadTime(input)
-	if t.HasOtherClock && src.isOrdered {
-		return min(t.At, src.partitionTime(input))
-	}
-	return t.At
-}
-
-// partitionTime returns how far the records that were taken from an input have moved them.
-func (src *sources) partitionTime(input int) int64 {
-	at := src.queues.PartitionTime(input)
-	if at <= src.inputs[input].otherTime && src.isOrdered {
-		return src.trustedTime(input)
-	}
-	return at
-}
-
-// committedTime is partitionTime for the metadata of an offset.
-func (src *sources) committedTime(m *meta.Meta) int64 {
-	if src.isOrdered {
-		return m.Marked().Trusted.Or(m.PartitionTime)
-	}
-	return m.PartitionTime
-}
-
 // writeSourceMarks adds the marks that concern only one input.
 func (src *sources) writeSourceMarks(input int, x *meta.Marks) {
 	q, trusted := &src.inputs[input], src.trustedTime(input)

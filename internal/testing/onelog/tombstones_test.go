@@ -3,6 +3,7 @@
 package onelog
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -90,21 +91,20 @@ func TestImportedTombstoneEndsNeitherAWaitForARowNorAHistory(t *testing.T) {
 	}
 }
 
+func changes(t topology.Table[string, event]) stream {
+	return t.Changes(func(key string, _ topology.Change[event]) event { return event{ID: key} })
+}
+
 func TestImportedTombstoneMovesNoClockOfAnOperator(t *testing.T) {
-	changes := func(b *topology.Builder) stream {
-		return b.Table("prices", rows, few).Changes(func(key string, _ topology.Change[event]) event {
-			return event{ID: key}
-		})
-	}
 	hourly := func(s stream) { finals(s.GroupByKey().Windowed(window.Tumbling(hour).Grace(0)).Count("n")) }
 	const counted = "tea=02T00:00:00 3"
 	for name, c := range map[string]struct {
 		declare job
 		want    string
 	}{
-		"window": {func(b *topology.Builder) { hourly(changes(b)) }, counted},
+		"window": {func(b *topology.Builder) { hourly(changes(table(b))) }, counted},
 		"nudge behind a processor": {func(b *topology.Builder) {
-			passed := changes(b).ProcessValues("pass", func() relay { return relay{} }).Stream
+			passed := changes(table(b)).ProcessValues("pass", func() relay { return relay{} }).Stream
 			hourly(passed.Filter(func(key string, _ event) bool { return key == "tea" }))
 		}, counted},
 		"Throttle": {func(b *topology.Builder) {
@@ -125,6 +125,63 @@ func TestImportedTombstoneMovesNoClockOfAnOperator(t *testing.T) {
 			})
 		})
 	}
+}
+
+// These operators send the record of the tombstone in a later step, or after a restart.
+func TestHeldTombstoneClosesNoWindow(t *testing.T) {
+	type prices = topology.Table[string, event]
+	holders := map[string]func(prices) stream{
+		"call":     func(t prices) stream { return slowly(changes(t)) },
+		"OnCommit": func(t prices) stream { return changes(t.OnCommit()) },
+		"Throttle": func(t prices) stream { return changes(t.Throttle("seldom", second)) },
+		"InOrder":  func(t prices) stream { return changes(t).InOrder("sorted", second) },
+	}
+	for name, hold := range holders {
+		for then, from := range map[string]topic{
+			"a window": rows, "a restart": rows.InLogOrder(), "a repartition topic": rows.InLogOrder(),
+		} {
+			t.Run(name+"/"+then, func(t *testing.T) {
+				hourly := strict(func(b *topology.Builder) {
+					held := hold(b.Table("prices", from, few))
+					if then == "a repartition topic" {
+						held = held.Repartition("moved")
+					}
+					finals(held.GroupByKey().Windowed(window.Tumbling(hour).Grace(0)).Count("n"))
+				})
+				inWorld(t, 1, func(w *world) {
+					at := func(d time.Duration) time.Time { return w.at(d - 30*day) }
+					app := w.start(kolk.Config{}, hourly)
+					w.send(rows, event{ID: "jam", At: at(minute)}, event{ID: "egg", At: at(90 * second)})
+					w.Wait(minute)
+					w.produce(tombstone(rows, "jam"))
+					w.send(rows, event{ID: "tea", At: at(2 * minute)})
+					w.Wait(10 * second)
+					if then == "a restart" {
+						w.OK(app.Stop())
+						w.start(kolk.Config{}, hourly)
+					}
+					w.Wait(2 * minute)
+					w.send(rows, event{ID: "ham", At: at(3 * minute)}, event{ID: "end", At: at(3 * hour)},
+						event{ID: "end", At: at(3*hour + minute)})
+					w.Wait(2 * minute)
+					w.expect("jam=02T00:00:00 1", "egg=02T00:00:00 1", "tea=02T00:00:00 1", "ham=02T00:00:00 1")
+				})
+			})
+		}
+	}
+}
+
+// slowly makes a call that is still in flight when the test stops the instance.
+func slowly(s stream) stream {
+	return s.LookUpAsync("ask", topology.Calls{AtOnce: 20, Timeout: minute},
+		func(ctx context.Context, _ string, e event) (event, error) {
+			select {
+			case <-time.After(30 * second): // of virtual time
+				return e, nil
+			case <-ctx.Done():
+				return e, ctx.Err()
+			}
+		})
 }
 
 func TestImportedTombstoneReplacesAThrottledRow(t *testing.T) {
