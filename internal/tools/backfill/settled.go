@@ -130,10 +130,10 @@ func (x *execution) checkClocks(at recompute.Position) error {
 			live, own, h := clocksIn(committed[t.ID], d), clocksIn(recomputed, d), held[d.Name]
 			var differs bool
 			switch {
-			case n.Sorts():
+			case n.Sorts() && !x.o.All:
 				since := x.job.SinceOf(n, at)
 				lacksRecords := since >= 0 && h.Due != engine.Never && h.Oldest <= since
-				differs = lacksRecords && !x.o.All || own.now() != live.now()
+				differs = lacksRecords || own.now() != live.now()
 			case h.SendsWindows:
 				hasRun := slices.Max(live[meta.TimeClock:]) >= 0 // sent may be 0 before the first record
 				isAhead := hasRun && own.sent() > max(live.sent(), live.now()-h.Delay)
