@@ -60,5 +60,9 @@ func (s Situation) WrongFunction(g *graph.Graph) string {
 	case !s.KnowsInputs:
 		step += ", with --start and an earlier savepoint if retention has removed input"
 	}
-	return step + " (docs/backfill.md)" + s.UnlessCompacted() + s.Conditions()
+	step += " (docs/backfill.md)"
+	if slices.ContainsFunc(WholeScope(g).Downstream, isProcessor) {
+		step += unlessWallTimers
+	}
+	return step + s.UnlessCompacted() + s.Conditions()
 }

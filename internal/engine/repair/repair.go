@@ -45,6 +45,10 @@ type Situation struct {
 const Restore = "stop the instances, and run `savepoint restore --replace SAVEPOINT` with a savepoint from before " +
 	"the affected records"
 
+// unlessWallTimers follows the advice of a backfill that runs processors. Only a run shows on which
+// clocks they set timers.
+const unlessWallTimers = "; it refuses if a processor has wall-clock timers"
+
 // For returns the next step for some stores that lack records or have wrong rows. It also repairs
 // the stores downstream.
 func For(g *graph.Graph, s Situation, stores ...string) string {
@@ -56,9 +60,8 @@ func For(g *graph.Graph, s Situation, stores ...string) string {
 	flags, explanation := s.historyFlags(scope.Flow, upstream)
 	step := fmt.Sprintf("once all instances run this build, run `backfill %s%s`%s (docs/backfill.md)",
 		strings.Join(stores, " "), flags, explanation)
-	// Only a run of the processor shows on which clocks it sets timers.
-	if i := slices.IndexFunc(upstream, isProcessor); i >= 0 {
-		step += fmt.Sprintf("; it refuses if processor %q has wall-clock timers", upstream[i].Label())
+	if slices.ContainsFunc(upstream, isProcessor) {
+		step += unlessWallTimers
 		if s.IsCorrected == nil {
 			step += ", and needs --start after an erasure there"
 		}

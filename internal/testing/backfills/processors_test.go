@@ -181,6 +181,12 @@ func TestWallClockTimersUpstreamAreRefused(t *testing.T) {
 		w.history()
 		w.exits(verbs.Negative, "backfill hours", refusal)
 	})
+	inWorld(t, "in the advice", bills(func(in topology.Stream[string, int64]) topology.Stream[string, int64] {
+		return trips(in.InOrder("sorted", time.Minute), processor.WallTime, time.Minute)
+	}), func(w *world) {
+		w.deploy(false)
+		w.exits(verbs.Negative, "backfill sorted", "run `backfill --all`", "it refuses if a processor has wall-clock timers")
+	})
 	inWorld(t, "started and stopped by records", bills(func(in topology.Stream[string, int64]) topology.Stream[string, int64] {
 		return in.Process("p", running(func(ctx *task) func(record) {
 			return func(r record) {

@@ -31,6 +31,7 @@ var acceptedRefusals = []acceptedRefusal{
 	{"only the user knows who writes a topic", "it asks where to resume", "the topology writes and reads"},
 	{"the savepoint is older than an erasure", "an erasure that it cannot repeat", ", after the savepoint, and "},
 	{"compaction has removed records", "it refuses if compaction has removed", "compaction may have removed"},
+	{"only a run shows the timers", "it refuses if a processor has wall-clock", "has wall-clock timers, which"},
 	{"the guarantee must change first", "switch to exactly-once first", "run the application exactly-once"},
 }
 
