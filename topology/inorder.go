@@ -13,7 +13,8 @@ import (
 // Each record waits until stream time is wait past its event time. Set wait to the time by which
 // records may be out of order within their own partition, or to zero. A record that is later than
 // that is sent at once, and fires the alert for wrong results if it reaches an output or changes a
-// result. Records with a null key do not wait. Records with a null value do.
+// result. Records with a null key do not wait. Records with a null value do. In an import, the
+// result of a tombstone under TimedBy waits at its place among the rows, and keeps its timestamp.
 // Downstream of a repartition topic, results wait for the slowest partition before the topic.
 // Windows downstream wait for the records, and need no grace period for that.
 //

@@ -30,6 +30,7 @@ type DelayOptions struct {
 //	key    0 (1) | time (8) | key | number (4)
 //	value  a row of a suppression that has only a new value
 //
+// The time in the key is Clock.WaitsSince, and that in the value is the record's own.
 // Numbers distinguish records with the same key and time, and keep them in the order of arrival.
 // They continue after a restart. But the committed number may be too small: another version of the
 // application may have given numbers to records of other inputs.
@@ -85,7 +86,7 @@ func (w *delayer) first() int64 {
 	if w.oldest == 0 { // 0: not determined since the start
 		w.oldest = never
 		for key, value := range w.rows.Range("\x00", "\x01") {
-			w.oldest = w.mustParse(key, value).Time
+			w.oldest = w.mustParse(key, value).Since
 			break
 		}
 	}
@@ -97,7 +98,7 @@ func (w *delayer) newestAtStart() int64 {
 	if w.before == 0 {
 		w.before = -1
 		for key, value := range w.rows.RangeBackward("\x00", "\x01") {
-			w.before = w.mustParse(key, value).Time
+			w.before = w.mustParse(key, value).Since
 			break
 		}
 	}
@@ -119,33 +120,34 @@ func (w *delayer) receive(r *engine.Rec) {
 		w.pass(r)
 		return
 	}
-	if r.Time <= w.time.Now()-w.Wait {
+	since := w.time.WaitsSince(r.Time)
+	if since <= w.time.Now()-w.Wait {
 		w.work.Finish()
 	}
 	w.work.ObserveInSteps(r.Time)
 	dueUpTo := w.time.Now() - w.Wait
-	if r.Time < dueUpTo {
+	if since < dueUpTo {
 		w.pass(r)
 		return
 	}
 	w.task.Current().SetNode(w.node)
-	key, value, err := w.encode(r, null)
+	key, value, err := w.encode(r, since, null)
 	if err != nil {
 		w.task.Drops().Fail("process", w.node, r, err)
 		return
 	}
-	w.rows.PutAt(string(key), value, time.UnixMilli(r.Time))
-	w.oldest, w.newest = min(w.oldest, r.Time), max(w.newest, r.Time)
+	w.rows.PutAt(string(key), value, time.UnixMilli(since))
+	w.oldest, w.newest = min(w.oldest, since), max(w.newest, since)
 	w.release(r, dueUpTo)
 }
 
-func (w *delayer) encode(r *engine.Rec, null bool) (key, value []byte, err error) {
+func (w *delayer) encode(r *engine.Rec, since int64, null bool) (key, value []byte, err error) {
 	number := max(*w.number, 0) + 1
-	key = binary.BigEndian.AppendUint64(append(w.keyBuf[:0], 0), uint64(r.Time))
+	key = binary.BigEndian.AppendUint64(append(w.keyBuf[:0], 0), uint64(since))
 	if key, err = w.Key.Encode(key, w.in.Key); err != nil {
 		return nil, nil, fmt.Errorf("encode the key for store %q: %w", w.Store, err)
 	}
-	if r.Time <= w.newestAtStart() {
+	if since <= w.newestAtStart() {
 		number = max(number, w.lastNumber(string(key))+1)
 	}
 	key = binary.BigEndian.AppendUint32(key, uint32(number)&math.MaxInt32)
@@ -181,8 +183,8 @@ func (w *delayer) release(r *engine.Rec, dueUpTo int64) {
 	w.oldest = math.MaxInt64
 	for key, value := range w.rows.Range(string(from), "\x01") {
 		row := w.mustParse(key, value)
-		if row.Time > dueUpTo || w.work.Yield() {
-			w.oldest = row.Time
+		if row.Since > dueUpTo || w.work.Yield() {
+			w.oldest = row.Since
 			return
 		}
 		if row.New == nil {
@@ -197,7 +199,7 @@ func (w *delayer) release(r *engine.Rec, dueUpTo int64) {
 	}
 }
 
-// parse decodes the key into out.
+// parse decodes the key into out, and its time into row.Since.
 func (w *delayer) parse(key string, value []byte) (row buffer.Value, err error) {
 	const shortest = 1 + 8 + 4
 	if len(key) < shortest || key[0] != 0 {
@@ -209,7 +211,8 @@ func (w *delayer) parse(key string, value []byte) (row buffer.Value, err error) 
 	if row.New == nil && !w.Nulls {
 		return row, errors.New("the waiting record has no value")
 	}
-	row.Time = int64(binary.BigEndian.Uint64([]byte(key[1:9])))
+	row.Since = int64(binary.BigEndian.Uint64([]byte(key[1:9])))
+	row.Time = max(row.Time, row.Since)
 	if err = w.Key.Decode([]byte(key[9:len(key)-4]), w.out.Key); err != nil {
 		return row, fmt.Errorf("decode the key: %w", err)
 	}

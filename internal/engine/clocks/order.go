@@ -98,7 +98,10 @@ func (pl *places) sortedStamp(at, notBefore int64) order.Stamp {
 	default:
 		s = pl.stamper.OfClock(at, reached)
 	}
-	if pl.agenda.isTimeOfTombstone(at) { // the reader's clocks would go there
+	if pl.agenda.isTimeOfTombstone(at) { // without the flag, the reader's clocks would go there
+		if s.IsWatermark() && pl.current.Rec().Input >= 0 { // its timers still go to the place
+			s.Flags |= order.Plausible
+		}
 		s.Flags |= order.OtherClock
 	}
 	if notBefore > 0 {

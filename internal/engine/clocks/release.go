@@ -73,12 +73,8 @@ func (lim *limits) needsOfRelease(x *Item, now int64, n *Needs) {
 	if outages := lim.queues.Outages(); outages != r.outages {
 		r.restart(outages)
 	}
-	newest := x.Newest()
-	if lim.agenda.isTimeOfTombstone(newest) { // its release would make the rest of an import late
-		newest = x.Time.Received()
-	}
 	// Records that have waited may still be held, by the limit of the clock.
-	r.note(max(x.Hold(), span.Add(x.Time.waitedUpTo, 1)), newest, now, wait)
+	r.note(max(x.Hold(), span.Add(x.Time.waitedUpTo, 1)), x.Newest(), now, wait)
 	if len(r.held) == 0 || lim.halt.rests {
 		r.forgetBacklog()
 		return

@@ -64,30 +64,43 @@ func (ag *agenda) hasRead(at int64) bool {
 // limitOperators says how far the present record may move the clocks of operators.
 func (ag *agenda) limitOperators(most int64) { ag.most = most }
 
-// believedTime returns how far a record with an event time moves the clock of an operator.
-func (ag *agenda) believedTime(at int64) int64 {
-	if at <= ag.newest {
-		return min(at, ag.most)
+// noteChosen takes a time that user code gives to a record. That of a tombstone's result may
+// follow from its timestamp.
+func (ag *agenda) noteChosen(at int64) {
+	if at > ag.chosen && at != ag.current.Rec().Time && ag.most == Never {
+		ag.chosen = at
 	}
-	return ag.believedLaterTime(at)
 }
 
-func (ag *agenda) believedLaterTime(at int64) int64 {
-	if ag.most == Never && ag.isTimeOfTombstone(at) {
-		return 0 // a clock without a time counts as holding nothing
+// believedTime returns how far a record with an event time moves the clock of an operator.
+func (ag *agenda) believedTime(at int64) int64 {
+	if at > ag.newest && ag.most == Never && ag.isTimeOfTombstone(at) {
+		return 0 // moves no clock, but gives a new one a time, or its item would never be due
 	}
 	return min(at, ag.most)
 }
 
-// isTimeOfTombstone reports whether only the timestamp of a tombstone has come near a time. Such a
-// time outlives the step of its tombstone in an operator that holds records, in a call and in an
+// isTimeOfTombstone reports whether a time can only follow from the timestamp of a tombstone: the
+// task has read that far, but its rows, its clocks and its user code are well behind. Such a time
+// outlives the step of its tombstone in an operator that holds records, in a call and in an
 // aggregate. One that is less far ahead is believed, like that of a producer with a fast clock.
 func (ag *agenda) isTimeOfTombstone(at int64) bool {
 	near := span.Sub(at, order.ClockSkew)
-	if near <= ag.newest || !ag.hasRead(at) {
+	if near <= max(ag.newest, ag.chosen) || !ag.hasRead(at) {
 		return false
 	}
 	// A place or a nudge may have taken a clock there, whose results have such times.
 	return !slices.ContainsFunc(ag.times, func(c *Clock) bool { return c.Received() >= near }) &&
 		!slices.ContainsFunc(ag.taskClocks, func(c *taskClock) bool { return c.Now() >= near })
+}
+
+// WaitsSince returns the time from which an operator that sorts records holds the present one.
+// That is its event time, except for a tombstone in an import: the release of that one by the wall
+// clock would take the clock to its timestamp, and end the sorting.
+func (o *Clock) WaitsSince(at int64) int64 {
+	believed := max(o.agenda.believedTime(at), o.Received())
+	if believed < span.Sub(at, order.ClockSkew) {
+		return believed
+	}
+	return at
 }

@@ -91,8 +91,8 @@ const (
 	// SetBack is set if user code upstream gives records earlier times. A clock at the place would
 	// find them all late.
 	SetBack
-	// OtherClock is set if the time is only estimated: see tombstone.go. The places of the records
-	// before it are still watermarks.
+	// OtherClock is set if the record has the timestamp of a tombstone as its event time. The time of
+	// its place may be only estimated: see tombstone.go. The places before it are still watermarks.
 	OtherClock
 	// Unsorted is set if the record may go before earlier ones of its writer, whose source is sorted.
 	// Only the first repartition topic has it. A record that is deferred for a replay has it too.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
@@ -169,6 +170,49 @@ func TestHeldTombstoneClosesNoWindow(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestInOrderReleasesAnImportedTombstoneAndGoesOnSorting(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		at := func(d time.Duration) time.Time { return w.at(d - 30*day) }
+		w.start(kolk.Config{}, strict(func(b *topology.Builder) {
+			numbers(changes(b.Table("prices", rows.InLogOrder(), few)).InOrder("sorted", 10*minute))
+		}))
+		w.send(rows, event{ID: "jam", At: at(0)})
+		w.produce(tombstone(rows, "jam"))
+		w.Wait(11 * minute)
+		w.expect("jam=0", "jam=0")
+		w.send(rows, event{ID: "second", At: at(5 * minute)}, event{ID: "first", At: at(3 * minute)})
+		w.Wait(11 * minute)
+		if got, want := strings.Join(w.lines(), " "), "jam=0 jam=0 first=0 second=0"; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+		if sent := w.Read("out")[1].Timestamp; sent.Before(w.began) {
+			t.Errorf("the delete has the time %v, want its Kafka timestamp", sent)
+		}
+	})
+}
+
+// The due dates are between the rows and the timestamp of the tombstone.
+func TestChosenTimesCloseWindowsAfterAnImportedTombstone(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		at := func(d time.Duration) time.Time { return w.at(d - 30*day) }
+		w.start(kolk.Config{}, strict(func(b *topology.Builder) {
+			due := changes(b.Table("prices", rows.InLogOrder(), few)).
+				MapRecord(func(r processor.Record[string, event]) processor.Record[string, event] {
+					if r.Time.Before(w.began) {
+						r.Time = r.Time.Add(day)
+					}
+					return r
+				})
+			finals(due.GroupByKey().Windowed(window.Tumbling(hour).Grace(0)).Count("n"))
+		}))
+		w.send(rows, event{ID: "jam", At: at(0)})
+		w.produce(tombstone(rows, "jam"))
+		w.send(rows, event{ID: "tea", At: at(hour)}, event{ID: "ham", At: at(3 * hour)})
+		w.Wait(minute)
+		w.expect("jam=03T00:00:00 1", "tea=03T01:00:00 1")
+	})
 }
 
 // slowly makes a call that is still in flight when the test stops the instance.
