@@ -30,7 +30,7 @@ type DelayOptions struct {
 //	key    0 (1) | time (8) | key | number (4)
 //	value  a row of a suppression that has only a new value
 //
-// The time in the key is Clock.WaitsSince, and that in the value is the record's own.
+// The time in the key is that of sinceOf, and that in the value is the record's own.
 // Numbers distinguish records with the same key and time, and keep them in the order of arrival.
 // They continue after a restart. But the committed number may be too small: another version of the
 // application may have given numbers to records of other inputs.
@@ -81,7 +81,7 @@ func Delay(t *engine.Context, n *graph.Node, d DelayOptions, newPort func() *Por
 	return w.in.Receive(w.receive), nil
 }
 
-// first returns the time of the oldest record that waits.
+// first returns since when the oldest record waits.
 func (w *delayer) first() int64 {
 	if w.oldest == 0 { // 0: not determined since the start
 		w.oldest = never
@@ -93,7 +93,7 @@ func (w *delayer) first() int64 {
 	return w.oldest
 }
 
-// newestAtStart returns the time of the newest record that waited at the start, or -1.
+// newestAtStart returns the latest sinceOf among the records that waited at the start, or -1.
 func (w *delayer) newestAtStart() int64 {
 	if w.before == 0 {
 		w.before = -1
@@ -120,7 +120,7 @@ func (w *delayer) receive(r *engine.Rec) {
 		w.pass(r)
 		return
 	}
-	since := w.time.WaitsSince(r.Time)
+	since := w.sinceOf(r)
 	if since <= w.time.Now()-w.Wait {
 		w.work.Finish()
 	}
@@ -139,6 +139,17 @@ func (w *delayer) receive(r *engine.Rec) {
 	w.rows.PutAt(string(key), value, time.UnixMilli(since))
 	w.oldest, w.newest = min(w.oldest, since), max(w.newest, since)
 	w.release(r, dueUpTo)
+}
+
+// sinceOf returns the time from which a record waits: its event time. But an InOrder holds the
+// result of an imported tombstone behind the records before it. At its Kafka timestamp, a release
+// by the wall clock would take the clock there, and end the sorting.
+func (w *delayer) sinceOf(r *engine.Rec) int64 {
+	place, isImported := w.task.Clocks().PlaceOfTombstone(r.Time)
+	if !isImported || !w.node.Sorts() {
+		return r.Time
+	}
+	return min(r.Time, max(place, w.newestAtStart(), w.newest, w.time.Now()-w.Wait))
 }
 
 func (w *delayer) encode(r *engine.Rec, since int64, null bool) (key, value []byte, err error) {
@@ -212,7 +223,7 @@ func (w *delayer) parse(key string, value []byte) (row buffer.Value, err error) 
 		return row, errors.New("the waiting record has no value")
 	}
 	row.Since = int64(binary.BigEndian.Uint64([]byte(key[1:9])))
-	row.Time = max(row.Time, row.Since)
+	row.Time = max(row.Time, row.Since) // the value's own time counts only for a tombstone: see sinceOf
 	if err = w.Key.Decode([]byte(key[9:len(key)-4]), w.out.Key); err != nil {
 		return row, fmt.Errorf("decode the key: %w", err)
 	}

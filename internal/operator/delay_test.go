@@ -17,7 +17,7 @@ func TestDelayedRow(t *testing.T) {
 	w := &delayer{DelayOptions: DelayOptions{Store: "b", Key: text, Value: text}, task: task, number: &number, before: -1,
 		in: &Port{Key: new("c"), Value: new("1")}, out: &Port{Key: &k}}
 	r := &engine.Rec{Time: 5131, Offset: 1, Input: -1, Headers: []engine.Header{{Key: "h", Value: []byte("x")}}}
-	key, value, err := w.encode(r, false)
+	key, value, err := w.encode(r, r.Time, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func TestDelayedRow(t *testing.T) {
 	if err != nil || k != "c" || string(row.New) != "1" || row.Time != 5131 || len(row.Headers) != 1 {
 		t.Errorf("read back as %q, %+v, %v", k, row, err)
 	}
-	if key, _, _ = w.encode(r, false); key[len(key)-1] != 2 || number != 2 {
+	if key, _, _ = w.encode(r, r.Time, false); key[len(key)-1] != 2 || number != 2 {
 		t.Errorf("the second row of one key and time has the key %q", key)
 	}
 	for what, x := range map[string][2]string{"short key": {"\x00", string(value)}, "damaged value": {string(key), string(value[:9])}, "other key": {"\x01" + string(key[1:]), string(value)}} {

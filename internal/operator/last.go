@@ -21,7 +21,7 @@ func (f *finalResults[K, A]) lastClose(first, delay int64) int64 {
 
 func (w *delayer) lastDue() int64 {
 	for key, value := range w.rows.RangeBackward("\x00", "\x01") {
-		return span.Add(w.mustParse(key, value).Time, w.Wait)
+		return span.Add(w.mustParse(key, value).Since, w.Wait)
 	}
 	return -1
 }

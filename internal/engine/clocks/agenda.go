@@ -18,7 +18,7 @@ type agenda struct {
 	newest      int64  // the largest sources.headTime that the task has taken; -1 before the first record
 	oldestTaken int64  // see View.OldestTaken
 	most        int64  // see limitOperators; Never between records
-	chosen      int64  // the latest time that user code has given to a record; not committed
+	chosen      int64  // see noteChosen; not committed
 	nudged      *int64 // see meta.Marks.Nudged
 	leastLimit  *int64 // the least limit of all clocks, which the stream time does not pass
 

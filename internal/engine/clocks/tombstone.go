@@ -64,10 +64,13 @@ func (ag *agenda) hasRead(at int64) bool {
 // limitOperators says how far the present record may move the clocks of operators.
 func (ag *agenda) limitOperators(most int64) { ag.most = most }
 
-// noteChosen takes a time that user code gives to a record. That of a tombstone's result may
-// follow from its timestamp.
+// noteChosen takes a time that user code gives to a record. It ignores one that may follow from the
+// timestamp of a tombstone, and one past all those: either would make the clocks believe them.
 func (ag *agenda) noteChosen(at int64) {
-	if at > ag.chosen && at != ag.current.Rec().Time && ag.most == Never {
+	if at <= max(ag.chosen, ag.newest) || !ag.hasRead(at) {
+		return
+	}
+	if was := ag.current.Rec().Time; was != at && ag.believedTime(was) == was {
 		ag.chosen = at
 	}
 }
@@ -94,13 +97,9 @@ func (ag *agenda) isTimeOfTombstone(at int64) bool {
 		!slices.ContainsFunc(ag.taskClocks, func(c *taskClock) bool { return c.Now() >= near })
 }
 
-// WaitsSince returns the time from which an operator that sorts records holds the present one.
-// That is its event time, except for a tombstone in an import: the release of that one by the wall
-// clock would take the clock to its timestamp, and end the sorting.
-func (o *Clock) WaitsSince(at int64) int64 {
-	believed := max(o.agenda.believedTime(at), o.Received())
-	if believed < span.Sub(at, order.ClockSkew) {
-		return believed
-	}
-	return at
+// PlaceOfTombstone reports whether the present record has the timestamp of an imported tombstone as
+// its event time. place is then its estimate, or 0 if the step of the tombstone is over.
+func (op *Operators) PlaceOfTombstone(at int64) (place int64, isImported bool) {
+	place = op.agenda.believedTime(at)
+	return place, place < span.Sub(at, order.ClockSkew) && op.agenda.hasRead(at)
 }

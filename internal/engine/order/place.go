@@ -91,8 +91,8 @@ const (
 	// SetBack is set if user code upstream gives records earlier times. A clock at the place would
 	// find them all late.
 	SetBack
-	// OtherClock is set if the record has the timestamp of a tombstone as its event time. The time of
-	// its place may be only estimated: see tombstone.go. The places before it are still watermarks.
+	// OtherClock is set if no clock may go to the event time, as for a tombstone under TimedBy.
+	// Its place may be only estimated: see tombstone.go. The places before it are still watermarks.
 	OtherClock
 	// Unsorted is set if the record may go before earlier ones of its writer, whose source is sorted.
 	// Only the first repartition topic has it. A record that is deferred for a replay has it too.
@@ -106,9 +106,9 @@ const (
 	// Lagging is set in a topic that takes any order. Only a record that is further behind its place
 	// than the delay has a stamp there, by which windows decide whether it is late.
 	Lagging
-	// Plausible is set beside OtherClock if a punctual producer or the next row supports the estimate.
-	// Timers and TTLs then go to the place, or the other keys of the task would decide what is due
-	// before a tombstone.
+	// Plausible is set beside OtherClock if the place is exact, or if a punctual producer or the next
+	// row supports the estimate. Timers and TTLs then go to the place, or the other keys of the task
+	// would decide what is due before a tombstone.
 	Plausible
 )
 

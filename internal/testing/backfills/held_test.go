@@ -53,32 +53,39 @@ func TestBackfillRefusesWhileAWrongRecordIsHeld(t *testing.T) {
 
 // The old build has dropped the second order, so it still holds the first.
 func TestAllSendsWhatOnlyTheRecomputationHasReleased(t *testing.T) {
-	inWorld(t, "InOrder", func(b build) {
-		b.Stream(topology.JSONTopic[int]("orders")).Filter(func(key string, _ int) bool { return !b.isOld || key != "second" }).
-			InOrder("sorted", 30*time.Minute).To(topology.JSONTopic[int]("sorted"))
-	}, func(w *world) {
-		w.Create("orders", 1)
-		w.Create("sorted", 1)
-		send := func(minute time.Duration, key string) {
-			w.SendAtOnce(&kgo.Record{Topic: "orders", Key: []byte(key), Value: []byte("1"),
-				Timestamp: w.now.Add(minute * time.Minute)})
-			w.Wait(5 * time.Second)
-		}
-		w.deploy(true)
-		send(0, "first")
-		send(40, "second")
-		w.deploy(false)
-		w.exits(verbs.Negative, "backfill --all --execute --save "+t.TempDir(), "after newer records")
-		w.repair("--send-past sorted")
-		send(200, "third")
-		var keys []string
-		for _, r := range w.Read("sorted") {
-			keys = append(keys, string(r.Key))
-		}
-		if want := []string{"first", "second"}; !slices.Equal(keys, want) {
-			w.T.Errorf("the output has %v, want %v", keys, want)
-		}
-	})
+	for _, policy := range []string{"delete", "compact"} {
+		inWorld(t, policy, func(b build) {
+			b.Stream(topology.JSONTopic[int]("orders")).
+				Filter(func(key string, _ int) bool { return !b.isOld || key != "second" }).
+				InOrder("sorted", 30*time.Minute).To(topology.JSONTopic[int]("sorted"))
+		}, func(w *world) {
+			w.Create("orders", 1)
+			w.Create("sorted", 1, "cleanup.policy", policy)
+			send := func(minute time.Duration, key string) {
+				w.SendAtOnce(&kgo.Record{Topic: "orders", Key: []byte(key), Value: []byte("1"),
+					Timestamp: w.now.Add(minute * time.Minute)})
+				w.Wait(5 * time.Second)
+			}
+			w.deploy(true)
+			send(0, "first")
+			send(40, "second")
+			w.deploy(false)
+			w.exits(verbs.Negative, w.all(""), "after newer records")
+			if policy == "compact" { // no past event is sent there, so the first order would be lost
+				w.exits(verbs.Negative, w.all("--send-past sorted"), "after newer records")
+				return
+			}
+			w.repair("--send-past sorted")
+			send(200, "third")
+			var keys []string
+			for _, r := range w.Read("sorted") {
+				keys = append(keys, string(r.Key))
+			}
+			if want := []string{"first", "second"}; !slices.Equal(keys, want) {
+				w.T.Errorf("the output has %v, want %v", keys, want)
+			}
+		})
+	}
 }
 
 // The old build has stored a wrong price. The next order would make the total wrong again.

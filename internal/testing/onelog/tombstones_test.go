@@ -178,16 +178,19 @@ func TestInOrderReleasesAnImportedTombstoneAndGoesOnSorting(t *testing.T) {
 		w.start(kolk.Config{}, strict(func(b *topology.Builder) {
 			numbers(changes(b.Table("prices", rows.InLogOrder(), few)).InOrder("sorted", 10*minute))
 		}))
-		w.send(rows, event{ID: "jam", At: at(0)})
+		w.send(rows, event{ID: "ham", At: at(0)}, event{ID: "jam", At: at(second)})
+		w.Wait(11 * minute)
 		w.produce(tombstone(rows, "jam"))
 		w.Wait(11 * minute)
-		w.expect("jam=0", "jam=0")
+		w.expect("ham=0", "jam=0", "jam=0")
+		w.produce(tombstone(rows, "ham"))
+		w.Wait(10 * second)
 		w.send(rows, event{ID: "second", At: at(5 * minute)}, event{ID: "first", At: at(3 * minute)})
 		w.Wait(11 * minute)
-		if got, want := strings.Join(w.lines(), " "), "jam=0 jam=0 first=0 second=0"; got != want {
+		if got, want := strings.Join(w.lines(), " "), "ham=0 jam=0 jam=0 ham=0 first=0 second=0"; got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
-		if sent := w.Read("out")[1].Timestamp; sent.Before(w.began) {
+		if sent := w.Read("out")[2].Timestamp; sent.Before(w.began) {
 			t.Errorf("the delete has the time %v, want its Kafka timestamp", sent)
 		}
 	})

@@ -152,7 +152,7 @@ func (s *scope) holdsUntilEventTime(n *graph.Node) bool {
 	return holds(n) || s.StoreOf(n).Layout.IsAppended && slices.ContainsFunc(s.records.Downstream(merges, n), holds)
 }
 
-// holdsOthers is checkClocks for the operators that hold records, and only Options.All replaces.
+// holdsOthers is checkClocks for an operator that holds records, with Options.All.
 func (x *execution) holdsOthers(n *graph.Node, due int64, liveClocks, ownClocks storedClocks) bool {
 	live, own := liveClocks.ofHolder(), ownClocks.ofHolder()
 	isBehind := own < live && due <= live

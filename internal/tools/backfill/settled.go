@@ -165,10 +165,16 @@ func (x *execution) followsReplacedWindows(n *graph.Node) bool {
 	return overlap(x.scope.records.Upstream(nil, n), finals)
 }
 
-// sendsAllOf reports whether the backfill itself delivers all that a node has sent.
+// sendsAllOf reports whether the backfill itself delivers all that a node has sent. It does not
+// for an output that has lost records: a missing result may be one of those, and is not sent.
 func (x *execution) sendsAllOf(n *graph.Node) bool {
 	s := x.scope
 	unserved := filter(s.replaces.Sinks(), func(sink *graph.Node) bool { return !x.sendsTo(s.Output[sink].Name) })
+	for _, out := range x.outputs {
+		if out.cutBefore > 0 {
+			unserved = append(unserved, out.sinks...)
+		}
+	}
 	return slices.Contains(s.writers, n) && !overlap(s.Downstream(nil, n), unserved)
 }
 
