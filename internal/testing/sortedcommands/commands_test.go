@@ -61,6 +61,21 @@ func TestRestoreMovesWaitingRecordsToMorePartitions(t *testing.T) {
 	}, ownTopic, onTheWay)
 }
 
+// The topic of Repartitioned has another name than the sorting topic, whose records it must get.
+func TestRestoreMovesWaitingRecordsToTheTopicOfRepartitioned(t *testing.T) {
+	for _, areBoth := range []bool{false, true} {
+		inWorlds(t, func(w *world) {
+			w.start("app")
+			w.grow()
+			dir := w.save()
+			w.reroutes, w.reroutesTopics = 4, areBoth
+			w.run(0, "savepoint restore --replace --by-key silences --execute", dir)
+			w.start("app")
+			w.equalsBatch()
+		}, ownTopic)
+	}
+}
+
 // The old partitions have prices that are later than slow orders in the new ones.
 func TestCatchUpIsRefusedIfItWouldPassRecordsInNewPartitions(t *testing.T) {
 	inWorlds(t, func(w *world) {

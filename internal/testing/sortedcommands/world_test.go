@@ -90,6 +90,8 @@ type build struct {
 	isUnordered bool
 	// reroutes, unless it is 0, is the number of partitions through which the inputs are read.
 	reroutes int
+	// reroutesTopics reads the orders with Repartitioned too, and not with a Repartition.
+	reroutesTopics bool
 	// countsFirst puts the count before the repartition topic of reroutes.
 	countsFirst bool
 	// failsAt is the event time of an order that becomes a dead letter.
@@ -110,11 +112,17 @@ func (v build) declare() *topology.Builder {
 	if v.way == unsorted {
 		source, rows = source.InLogOrder(), rows.InLogOrder()
 	}
+	if v.reroutesTopics {
+		source = source.Repartitioned(topology.Partitions(v.reroutes))
+	}
 	all := b.Stream(source)
 	counted := all
 	if v.reroutes > 0 {
 		n := topology.Partitions(v.reroutes)
-		all, rows = all.Repartition("orders-sorted", n), rows.Repartitioned(n)
+		rows = rows.Repartitioned(n)
+		if !v.reroutesTopics {
+			all = all.Repartition("orders-sorted", n)
+		}
 	}
 	if !v.countsFirst {
 		counted = all

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
@@ -58,6 +59,8 @@ func (p *Plan) compare(context.Context) error {
 // checkTakeOver refuses a sorting topic whose waiting records would miss operators of its input.
 func (p *Plan) checkTakeOver(t *Topic) error {
 	app := p.Savepoint.Application
+	fill := p.Fills[slices.IndexFunc(p.Fills, func(f *Fill) bool { return f.Saved == t })]
+	reader := strings.TrimPrefix(fill.Topic, p.Application) // that of Topic.Repartitioned has another name
 	for _, x := range p.Positions {
 		if t.Role != Internal || x.Input.Repartition {
 			continue
@@ -67,7 +70,7 @@ func (p *Plan) checkTakeOver(t *Topic) error {
 			if app+name != t.Name {
 				continue
 			}
-			if err := upgrade.CheckTakeOver(x.Sub, x.Input, app, name); err != nil {
+			if err := upgrade.CheckTakeOver(x.Sub, x.Input, app, reader); err != nil {
 				return Refuse("%w", err)
 			}
 		}

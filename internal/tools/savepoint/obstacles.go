@@ -10,9 +10,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 )
 
-// Obstacles returns why checkTable or compareStore will refuse a new savepoint for the same graph
-// and topics. Under SourceIsChangelog, a topic whose last task has not committed yet can look as if
-// it had got more partitions.
+// Obstacles returns why a restore will refuse a new savepoint for the same graph and topics.
+// Under SourceIsChangelog, a topic whose last task has not committed yet can look as if it had got
+// more partitions.
 func (m *Manifest) Obstacles(g *graph.Graph) (all []string) {
 	handover, _ := m.Starts(g, nil).Handover(context.Background()) // a savepoint gives it no error
 	for _, sub := range g.Subs {
@@ -25,7 +25,12 @@ func (m *Manifest) Obstacles(g *graph.Graph) (all []string) {
 			}
 		}
 		isNewlySorted := slices.ContainsFunc(sub.Inputs, func(in *graph.Input) bool { return m.isNewlySorted(g, sub, in) })
-		if isNewlySorted || m.isRerouted(g, sub, func(topic string) int32 { return m.Topic(topic).Count() }) {
+		isRerouted := m.isRerouted(g, sub, func(topic string) int32 { return m.Topic(topic).Count() })
+		if isRerouted && m.hasUnfinishedStep(g, sub) {
+			all = append(all, "a task had sent only some of the results that were due when this build was deployed. "+
+				"Run it until all tasks have committed, and take another savepoint")
+		}
+		if isNewlySorted || isRerouted {
 			continue // the offsets of the former input stand in
 		}
 		for slot, d := range sub.Stores {
@@ -37,6 +42,19 @@ func (m *Manifest) Obstacles(g *graph.Graph) (all []string) {
 		}
 	}
 	return all
+}
+
+// hasUnfinishedStep reports whether an offset that a rerouted sub-topology goes on from was
+// committed between two steps.
+func (m *Manifest) hasUnfinishedStep(g *graph.Graph, sub *graph.Sub) bool {
+	return slices.ContainsFunc(sub.Inputs, func(in *graph.Input) bool {
+		t, was := m.formerInput(g, sub, in)
+		if was == 0 {
+			t, _ = m.Source(sub, in)
+		}
+		isUnfinished := func(c meta.Committed) bool { return c.Meta.IsUnfinished() }
+		return in.Repartition && slices.ContainsFunc(t.offsets(), isUnfinished)
+	})
 }
 
 // listsStore reports whether a restore finds a store in an offset of the inputs that feed it.

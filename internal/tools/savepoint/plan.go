@@ -173,7 +173,7 @@ func (p *Plan) findTopics(context.Context) error {
 			p.Positions = append(p.Positions, x)
 			if in.IsInternal() {
 				unread := x.Saved
-				if x.inherits { // the records of a former input stay there
+				if x.inherits && p.replacedSortingTopic(sub, in) == nil { // the records of a former input stay there
 					unread, _ = s.Source(sub, in)
 				}
 				p.Fills = append(p.Fills, &Fill{Topic: x.Topic, Was: x.Was, Partitions: x.Partitions, Saved: unread, Sub: sub,

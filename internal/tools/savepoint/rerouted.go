@@ -1,6 +1,7 @@
 package savepoint
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -24,10 +25,8 @@ func (m *Manifest) formerInput(g *graph.Graph, sub *graph.Sub, in *graph.Input) 
 	if in.Sorts != nil && own == nil {
 		return m.Source(sub, in.Sorts)
 	}
-	for _, out := range g.Outputs() {
-		if serdes := out.Node.Serdes; own == nil && out.Topic == in.Topic && serdes != nil && serdes.Origin != "" {
-			return m.Source(sub, &graph.Input{Topic: graph.Topic{Name: serdes.Origin}})
-		}
+	if origin := originOf(g, in); own == nil && origin != "" {
+		return m.Source(sub, &graph.Input{Topic: graph.Topic{Name: origin}})
 	}
 	// The build that has written the state no longer fits the grown input, so only the one with the
 	// Repartition can restore it.
@@ -35,6 +34,16 @@ func (m *Manifest) formerInput(g *graph.Graph, sub *graph.Sub, in *graph.Input) 
 		return m.Source(sub, former)
 	}
 	return nil, 0
+}
+
+// originOf returns the user's topic whose records are copied to an input, or "".
+func originOf(g *graph.Graph, in *graph.Input) string {
+	for _, out := range g.Outputs() {
+		if serdes := out.Node.Serdes; out.Topic == in.Topic && serdes != nil && serdes.Origin != "" {
+			return serdes.Origin
+		}
+	}
+	return ""
 }
 
 // isRerouted reports whether the build has put a repartition topic between a grown input and state.
@@ -67,9 +76,26 @@ func (p *Plan) inherits(sub *graph.Sub, in *graph.Input) bool {
 // source is Manifest.Source, except for an input that inherits.
 func (p *Plan) source(sub *graph.Sub, in *graph.Input) (*Topic, int32) {
 	if former, was := p.Savepoint.formerInput(p.Client.Graph, sub, in); was > 0 && p.inherits(sub, in) {
-		return former, was
+		return cmp.Or(p.replacedSortingTopic(sub, in), former), was
 	}
 	return p.Savepoint.Source(sub, in)
+}
+
+// replacedSortingTopic returns the saved sorting topic in whose place a sub-topology now reads that
+// of Topic.Repartitioned, or nil. Both have the records as their producers wrote them. Its offsets
+// have the clocks of the state, and its unread records would otherwise be lost.
+func (p *Plan) replacedSortingTopic(sub *graph.Sub, in *graph.Input) *Topic {
+	m := p.Savepoint
+	former, was := m.formerInput(p.Client.Graph, sub, in)
+	if was == 0 || in.Sorts != nil || former.Name != originOf(p.Client.Graph, in) || !p.inherits(sub, in) {
+		return nil
+	}
+	for _, c := range former.offsets() {
+		if name := c.Meta.Sorting.Topic; name != "" {
+			return m.Topic(m.Application + name)
+		}
+	}
+	return nil
 }
 
 // committed returns the saved offsets of a task, by input.

@@ -163,10 +163,14 @@ func TestMigrateAsksWhereOldPartitionsProveNothing(t *testing.T) {
 
 func TestMigrateBetweenTwoStepsSendsEachFinalOnce(t *testing.T) {
 	t.Parallel()
-	declare := func(b *topology.Builder) migrateStream {
-		return b.Stream(migrateTopic("in")).GroupByKey().Windowed(window.Tumbling(time.Minute).Grace(0)).
+	finals := func(s migrateStream) migrateStream {
+		return s.GroupByKey().Windowed(window.Tumbling(time.Minute).Grace(0)).
 			Reduce("rows", migrateJoin).Final().
 			ByKey(func(_ window.Key[string], v string) string { <-time.After(200 * time.Millisecond); return v })
+	}
+	declare := func(b *topology.Builder) migrateStream { return finals(b.Stream(migrateTopic("in"))) }
+	rerouted := func(b *topology.Builder) migrateStream {
+		return finals(b.Stream(migrateTopic("in")).Repartition("moved", topology.Partitions(1)))
 	}
 	for _, grows := range []bool{false, true} {
 		savepointWorld(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
@@ -179,6 +183,8 @@ func TestMigrateBetweenTwoStepsSendsEachFinalOnce(t *testing.T) {
 			if grows {
 				savepointGrow(w, 2, "in")
 				b.restore(verbs.Negative, old.savepoint()).says("only some of the results", "savepoint catch-up")
+				migrateBinary(w, "old", rerouted).exits(verbs.Negative, "savepoint", "create", t.TempDir(), "--execute").
+					says("will be refused", "only some of the results")
 				old.ok("savepoint", "catch-up", "--execute")
 			}
 			b.restore(0, old.savepoint())
