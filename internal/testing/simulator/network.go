@@ -32,6 +32,7 @@ type network struct {
 	conns  map[*conn]bool
 	gate   chan struct{}   // responses wait until it is closed; nil if they do not
 	hits   map[string]bool // by the name of a fault: whether it has changed anything
+	struck time.Time       // when a fault that waits for its request has last hit
 }
 
 func newNetwork(dial apptest.Dialer) *network {
@@ -85,6 +86,15 @@ func (n *network) note(f *fault, hasHit bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.hits[f.name] = n.hits[f.name] || hasHit
+	if hasHit && f.times >= 0 { // befall has counted this hit
+		n.struck = time.Now()
+	}
+}
+
+func (n *network) hasStruckSince(t time.Time) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.struck.After(t)
 }
 
 // heal ends all faults, and returns which have hit.

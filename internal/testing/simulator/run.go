@@ -352,7 +352,8 @@ func (s *run) settle() error {
 			return err
 		}
 		records, isCaughtUp := s.progress()
-		if hasNew || records != progress || isCaughtUp != wasCaughtUp {
+		// An abort takes back a nudge, whose wait then begins anew.
+		if hasNew || records != progress || isCaughtUp != wasCaughtUp || s.net.hasStruckSince(changed) {
 			verdict, changed, progress, wasCaughtUp = sync.OnceValue(s.judge), time.Now(), records, isCaughtUp
 		}
 		wait := s.settlingTime()
