@@ -64,7 +64,7 @@ func (r *comparison) findUndrained(s *graph.Sub, previous []meta.Committed) (out
 
 // CheckTakeOver is for a build that reads the former sorting topic of an input, in which records
 // wait. These reach only what is downstream of the topic, so it returns a refusal if the input has
-// any other operator. name is that of meta.Sorting.
+// any other operator. name is that of the topic that has them now, without the application.
 func CheckTakeOver(s *graph.Sub, in *graph.Input, app, name string) error {
 	var own []*graph.Node // the sink, and the filter that each Repartition has
 	for _, o := range s.Outputs {

@@ -86,7 +86,7 @@ func (n *network) note(f *fault, hasHit bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.hits[f.name] = n.hits[f.name] || hasHit
-	if hasHit && f.times >= 0 { // befall has counted this hit
+	if hasHit && f.times >= 0 { // it is negative if the fault hits all responses
 		n.struck = time.Now()
 	}
 }

@@ -358,6 +358,35 @@ func TestDeadLetterIsReplayedOnce(t *testing.T) {
 	})
 }
 
+// The order waits to be sorted in the savepoint, and its copy is in the input.
+func TestReplayedOrderCountsOnceAfterATakeOver(t *testing.T) {
+	for _, areBoth := range []bool{false, true} {
+		inWorlds(t, func(w *world) {
+			w.start("app")
+			w.stopProducers()
+			w.Wait(3 * time.Second)
+			bad := event{7, time.Now().UnixMilli()}
+			w.failsAt.Store(bad.At)
+			w.send(orders, "a", bad)
+			w.Wait(500 * time.Millisecond)
+			w.stop("app")
+			dir := w.save()
+			w.start("app")
+			w.failsAt.Store(0)
+			w.run(0, "dlq replay --execute --state waiting,risky")
+			w.Wait(3 * time.Second)
+			w.grow()
+			w.reroutes, w.reroutesTopics = 4, areBoth
+			w.run(0, "savepoint restore --replace --by-key silences --execute", dir)
+			w.start("app")
+			_, tables := w.batch(0)
+			if got, want := w.table("chains")["a"], tables["chains"]["a"]; got != want {
+				w.T.Errorf("the chain is %d, want %d", got, want)
+			}
+		}, ownTopic)
+	}
+}
+
 func TestWaitingRecordsBringNoErasedKeyBack(t *testing.T) {
 	inWorlds(t, func(w *world) {
 		w.start("app")

@@ -232,7 +232,7 @@ func (m *migration) moveUnread(f *savepoint.Fill) error {
 	if f.Saved.Records() == 0 {
 		return nil
 	}
-	if len(m.Convert) > 0 && f.Input.Input.Sorts == nil { // else they are as their producers wrote them
+	if len(m.Convert) > 0 && !f.Input.IsCopy {
 		return savepoint.Refuse("%s has %d unread records, which may have the old type; %s", f.Saved.Name,
 			f.Saved.Records(), drain(f.Input.Input))
 	}

@@ -21,6 +21,7 @@ func (p *Plan) compare(context.Context) error {
 	var added []*state.Decl
 	used := make(map[*Topic]bool)
 	for _, f := range p.Fills {
+		faults = append(faults, p.checkTakeOver(f))
 		switch used[f.Saved] = true; {
 		case f.Reader == nil:
 		case f.Saved.Records() > 0:
@@ -37,9 +38,7 @@ func (p *Plan) compare(context.Context) error {
 	_, outputs := p.Client.Graph.UserTopics()
 	for _, t := range p.Savepoint.Topics {
 		switch {
-		case t.Records() == 0:
-		case used[t]:
-			faults = append(faults, p.checkTakeOver(t))
+		case t.Records() == 0 || used[t]:
 		case t.Role == Internal && p.Savepoint.isOfRemovedBranch(t, used, outputs):
 			p.Note("The %d unread records of %s are left out, since its branch was removed.", t.Records(), t.Name)
 		case t.Role == Internal:
@@ -57,22 +56,14 @@ func (p *Plan) compare(context.Context) error {
 }
 
 // checkTakeOver refuses a sorting topic whose waiting records would miss operators of its input.
-func (p *Plan) checkTakeOver(t *Topic) error {
-	app := p.Savepoint.Application
-	fill := p.Fills[slices.IndexFunc(p.Fills, func(f *Fill) bool { return f.Saved == t })]
-	reader := strings.TrimPrefix(fill.Topic, p.Application) // that of Topic.Repartitioned has another name
-	for _, x := range p.Positions {
-		if t.Role != Internal || x.Input.Repartition {
-			continue
-		}
-		for partition := range x.Was {
-			name := x.Saved.Committed(partition).Meta.Sorting.Topic
-			if app+name != t.Name {
-				continue
-			}
-			if err := upgrade.CheckTakeOver(x.Sub, x.Input, app, reader); err != nil {
-				return Refuse("%w", err)
-			}
+func (p *Plan) checkTakeOver(f *Fill) error {
+	if f.Saved.Records() == 0 {
+		return nil
+	}
+	reader := strings.TrimPrefix(f.Topic, p.Application) // that of Topic.Repartitioned has another name
+	for _, x := range p.sortedInto(f) {
+		if err := upgrade.CheckTakeOver(x.Sub, x.Input, p.Savepoint.Application, reader); err != nil {
+			return Refuse("%w", err)
 		}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package savepoint
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -52,6 +53,7 @@ func (m *Manifest) hasUnfinishedStep(g *graph.Graph, sub *graph.Sub) bool {
 		if was == 0 {
 			t, _ = m.Source(sub, in)
 		}
+		t = cmp.Or(m.replacedSortingTopic(g, sub, in), t)
 		isUnfinished := func(c meta.Committed) bool { return c.Meta.IsUnfinished() }
 		return in.Repartition && slices.ContainsFunc(t.offsets(), isUnfinished)
 	})

@@ -47,23 +47,27 @@ func (p *Plan) Unprocessed(ctx context.Context, in *Position) ([]int64, error) {
 	if i < 0 || p.Fills[i].Saved == nil || in.Input.IsMatch() || in.Input.Pattern != nil { // matches share that topic
 		return from, nil
 	}
-	type origin struct {
-		partition int32
-		offset    int64
-	}
-	waiting := make(map[origin]bool)
-	err := p.Savepoint.Unread(p.Fills[i].Saved, in.Input.SortedBy)(ctx, func(partition int32, r *engine.Record) error {
-		if last := len(r.Headers) - 1; last >= 0 && r.Headers[last].Key == order.Header {
-			if s, ok := order.ParseStamp(r.Headers[last].Value); ok && s.Flags&order.Unsorted != 0 {
-				waiting[origin{partition, s.Offset}] = true
-			}
+	waiting := make(map[place]bool)
+	err := p.Savepoint.Unread(p.Fills[i].Saved, in.Input.SortedBy)(ctx, func(_ int32, r *engine.Record) error {
+		if origin, ok := originIn(r); ok {
+			waiting[origin] = true
 		}
 		return nil
 	})
 	for partition := range int32(len(from)) {
-		for p.KeepsOffsets(in, partition) && waiting[origin{partition, from[partition] - 1}] {
+		for p.KeepsOffsets(in, partition) && waiting[place{partition, from[partition] - 1}] {
 			from[partition]--
 		}
 	}
 	return from, err
+}
+
+// originIn returns where a record of a sorting topic is in the user's topic.
+func originIn(r *engine.Record) (_ place, ok bool) {
+	last := len(r.Headers) - 1
+	if last < 0 || r.Headers[last].Key != order.Header {
+		return place{}, false
+	}
+	s, ok := order.ParseStamp(r.Headers[last].Value)
+	return place{s.Partition, s.Offset}, ok && s.Flags&order.Unsorted != 0
 }

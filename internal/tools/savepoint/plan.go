@@ -161,6 +161,7 @@ func (p *Plan) findTopics(context.Context) error {
 			x := &Position{Topic: in.Full(app), Partitions: counts[in.Full(app)], Sub: sub, Input: in,
 				lacksRows: !slices.ContainsFunc(sub.Stores, func(d *state.Decl) bool { return s.Log(d) != nil })}
 			x.Saved, x.Was = p.source(sub, in)
+			x.IsCopy = originOf(c.Graph, in) != ""
 			x.IsRerouted, x.inherits = in.Repartition && p.isRerouted(sub), p.inherits(sub, in)
 			for old, now := range p.o.Renamed {
 				if now == x.Topic {
@@ -173,7 +174,7 @@ func (p *Plan) findTopics(context.Context) error {
 			p.Positions = append(p.Positions, x)
 			if in.IsInternal() {
 				unread := x.Saved
-				if x.inherits && p.replacedSortingTopic(sub, in) == nil { // the records of a former input stay there
+				if x.inherits && s.replacedSortingTopic(c.Graph, sub, in) == nil { // a former input keeps its records
 					unread, _ = s.Source(sub, in)
 				}
 				p.Fills = append(p.Fills, &Fill{Topic: x.Topic, Was: x.Was, Partitions: x.Partitions, Saved: unread, Sub: sub,

@@ -70,6 +70,8 @@ type Position struct {
 	Input *graph.Input `json:"-"`
 	// IsRerouted is set if keys may get other partitions than before. Migrate must check each row.
 	IsRerouted bool `json:"-"`
+	// IsCopy is set if an internal topic has the records of a user's topic, as they were written.
+	IsCopy bool `json:"-"`
 
 	inherits  bool // see Plan.inherits
 	lacksRows bool // of its sub-topology; so a saved partition without an offset needs no clocks
@@ -106,7 +108,14 @@ func (p *Plan) findUnopened(ctx context.Context) error {
 	for _, x := range p.Positions {
 		x.unopened = make(map[int32]meta.Committed)
 		for partition := range x.Was {
-			if x.inherits || x.Saved.Committed(partition).Next >= 0 {
+			if x.Saved.Committed(partition).Next >= 0 {
+				continue
+			}
+			if x.inherits { // for a sorting topic that was new, the offset of its input has the clocks
+				former, _ := p.Savepoint.formerInput(p.Client.Graph, x.Sub, x.Input)
+				c := former.Committed(partition)
+				c.Meta = c.Meta.ForInput(x.Sub, x.Input)
+				x.unopened[partition] = c
 				continue
 			}
 			x.unopened[partition], err = handover.At(ctx, x.Sub, x.Input, partition, x.Saved.Records() == 0)

@@ -158,10 +158,30 @@ func (p *Plan) addReplays(ctx context.Context) error {
 		if f.Was == f.Partitions && !f.Input.IsRerouted && !converts { // else their partitions or types may be old
 			f.Rows, p.Resent = x.Unread(f.Rows), append(p.Resent, x.Letters...)
 		}
+		if sources := p.sortedInto(f); len(sources) == 1 && f.Input.Input.Sorts == nil {
+			f.Rows = withoutReplayed(f.Rows, sources[0].Saved, all)
+		}
 		if x.Lost > 0 {
 			p.Note("%d records were replayed to %s after the savepoint, and cannot be sent again: their letters are "+
 				"gone, or may not be read. Use a later savepoint, or produce them again.", x.Lost, f.Saved.Name)
 		}
 	}
 	return nil
+}
+
+// withoutReplayed removes the records of a former sorting topic whose copies a replay has appended
+// to its input. Only the reader of a sorting topic leaves them out itself, so both would count.
+func withoutReplayed(rows Rows, input *Topic, all []*replayed.Replay) Rows {
+	originals := make(map[place]bool)
+	for _, r := range all {
+		if of := r.Original; !r.IsInternal && input.ID == fmt.Sprintf("%x", of.TopicID) {
+			originals[place{of.Partition, of.Offset}] = true
+		}
+	}
+	return rows.Through(func(partition int32, r *engine.Record, emit Emit) error {
+		if origin, ok := originIn(r); ok && originals[origin] {
+			return nil
+		}
+		return emit(partition, r)
+	})
 }

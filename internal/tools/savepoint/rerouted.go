@@ -76,7 +76,7 @@ func (p *Plan) inherits(sub *graph.Sub, in *graph.Input) bool {
 // source is Manifest.Source, except for an input that inherits.
 func (p *Plan) source(sub *graph.Sub, in *graph.Input) (*Topic, int32) {
 	if former, was := p.Savepoint.formerInput(p.Client.Graph, sub, in); was > 0 && p.inherits(sub, in) {
-		return cmp.Or(p.replacedSortingTopic(sub, in), former), was
+		return cmp.Or(p.Savepoint.replacedSortingTopic(p.Client.Graph, sub, in), former), was
 	}
 	return p.Savepoint.Source(sub, in)
 }
@@ -84,18 +84,29 @@ func (p *Plan) source(sub *graph.Sub, in *graph.Input) (*Topic, int32) {
 // replacedSortingTopic returns the saved sorting topic in whose place a sub-topology now reads that
 // of Topic.Repartitioned, or nil. Both have the records as their producers wrote them. Its offsets
 // have the clocks of the state, and its unread records would otherwise be lost.
-func (p *Plan) replacedSortingTopic(sub *graph.Sub, in *graph.Input) *Topic {
-	m := p.Savepoint
-	former, was := m.formerInput(p.Client.Graph, sub, in)
-	if was == 0 || in.Sorts != nil || former.Name != originOf(p.Client.Graph, in) || !p.inherits(sub, in) {
+func (m *Manifest) replacedSortingTopic(g *graph.Graph, sub *graph.Sub, in *graph.Input) *Topic {
+	former, was := m.formerInput(g, sub, in)
+	if was == 0 || in.Sorts != nil || former.Name != originOf(g, in) {
 		return nil
 	}
-	for _, c := range former.offsets() {
+	return m.sortingTopicOf(former)
+}
+
+// sortingTopicOf returns the saved topic to which the tasks have copied an input, or nil.
+func (m *Manifest) sortingTopicOf(input *Topic) *Topic {
+	for _, c := range input.offsets() {
 		if name := c.Meta.Sorting.Topic; name != "" {
 			return m.Topic(m.Application + name)
 		}
 	}
 	return nil
+}
+
+// sortedInto returns the inputs whose saved sorting topic has the records of a Fill.
+func (p *Plan) sortedInto(f *Fill) []*Position {
+	return slices.DeleteFunc(slices.Clone(p.Positions), func(x *Position) bool {
+		return x.Input.Repartition || f.Saved == nil || p.Savepoint.sortingTopicOf(x.Saved) != f.Saved
+	})
 }
 
 // committed returns the saved offsets of a task, by input.
