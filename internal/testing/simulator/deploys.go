@@ -125,21 +125,27 @@ func (s *run) removeExtra(r *rand.Rand, x catalog.Extra) {
 }
 
 // approve runs plan, and makes a release that of new instances. Plan may ask whether a new store
-// continues a removed one. The manual allows no other refusal of these changes.
-func (s *run) approve(next *release) error {
+// continues a removed one. A removal may also be refused while records wait in a sorting topic that
+// only the extra has needed. The manual allows no other refusal of these changes.
+func (s *run) approve(next *release) (isApproved bool, _ error) {
 	s.starting <- struct{}{} // no instance starts with a release that is refused
 	defer func() { <-s.starting }()
+	previous := s.release.Load()
 	for {
 		next.begunAtPlan = s.begunTopics()
 		s.release.Store(new(*next))
 		c := s.execute(s.newCall(s.application(), "plan"))
 		if c.code != verbs.Negative {
-			return c.err()
+			return true, c.err()
 		}
 		_, cause, _ := strings.Cut(c.text, "Refused: ")
 		s.refused(deployMove, cause)
+		if len(next.extras) < len(previous.extras) && strings.Contains(cause, "this build would not read them") {
+			s.release.Store(previous) // the producers do not stop
+			return false, nil
+		}
 		if next.declaresNew || !asksForRename(cause) {
-			return fmt.Errorf("plan refuses the deploy: %s", cause)
+			return false, fmt.Errorf("plan refuses the deploy: %s", cause)
 		}
 		next.declaresNew = true
 	}
@@ -199,7 +205,8 @@ func (s *run) restartAsNew(in *process, err error, wasEnding bool) {
 // rollOut replaces all instances with those of a release: at once, or one by one.
 func (s *run) rollOut(r *rand.Rand, next *release) {
 	app := s.application()
-	if !s.check(s.approve(next)) {
+	isApproved, err := s.approve(next)
+	if !s.check(err) || !isApproved {
 		return
 	}
 	if r.IntN(3) == 0 {

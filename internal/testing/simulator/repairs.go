@@ -113,7 +113,8 @@ func (a *aging) restart(extras ...catalog.Extra) bool {
 	if !a.has(lettersMove) {
 		a.check(a.createTopic(catalog.Topic{Name: lettersTopic, Partitions: 1}))
 	}
-	if !a.check(a.approve(&next)) {
+	isApproved, err := a.approve(&next)
+	if !a.check(err) || !isApproved {
 		return false
 	}
 	top, err := a.build(a.application())
