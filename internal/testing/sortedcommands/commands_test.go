@@ -360,7 +360,7 @@ func TestDeadLetterIsReplayedOnce(t *testing.T) {
 
 // The order waits to be sorted in the savepoint, and its copy is in the input.
 func TestReplayedOrderCountsOnceAfterATakeOver(t *testing.T) {
-	for _, areBoth := range []bool{false, true} {
+	for _, c := range []struct{ areBoth, failsAfterRestore bool }{{false, false}, {true, false}, {true, true}} {
 		inWorlds(t, func(w *world) {
 			w.start("app")
 			w.stopProducers()
@@ -371,14 +371,19 @@ func TestReplayedOrderCountsOnceAfterATakeOver(t *testing.T) {
 			w.Wait(500 * time.Millisecond)
 			w.stop("app")
 			dir := w.save()
+			if c.failsAfterRestore {
+				w.run(0, "savepoint restore --replace --execute", dir)
+			}
 			w.start("app")
 			w.failsAt.Store(0)
 			w.run(0, "dlq replay --execute --state waiting,risky")
 			w.Wait(3 * time.Second)
 			w.grow()
-			w.reroutes, w.reroutesTopics = 4, areBoth
+			w.reroutes, w.reroutesTopics = 4, c.areBoth
 			w.run(0, "savepoint restore --replace --by-key silences --execute", dir)
 			w.start("app")
+			w.send(orders, "a", event{1, time.Now().UnixMilli()}) // else the output keeps the chain of the old run
+			w.Wait(5 * time.Second)
 			_, tables := w.batch(0)
 			if got, want := w.table("chains")["a"], tables["chains"]["a"]; got != want {
 				w.T.Errorf("the chain is %d, want %d", got, want)

@@ -159,7 +159,7 @@ func (p *Plan) addReplays(ctx context.Context) error {
 			f.Rows, p.Resent = x.Unread(f.Rows), append(p.Resent, x.Letters...)
 		}
 		if sources := p.sortedInto(f); len(sources) == 1 && f.Input.Input.Sorts == nil {
-			f.Rows = withoutReplayed(f.Rows, sources[0].Saved, all)
+			f.Rows = p.withoutReplayed(f.Rows, sources[0], all)
 		}
 		if x.Lost > 0 {
 			p.Note("%d records were replayed to %s after the savepoint, and cannot be sent again: their letters are "+
@@ -171,12 +171,16 @@ func (p *Plan) addReplays(ctx context.Context) error {
 
 // withoutReplayed removes the records of a former sorting topic whose copies a replay has appended
 // to its input. Only the reader of a sorting topic leaves them out itself, so both would count.
-func withoutReplayed(rows Rows, input *Topic, all []*replayed.Replay) Rows {
+func (p *Plan) withoutReplayed(rows Rows, input *Position, all []*replayed.Replay) Rows {
 	originals := make(map[place]bool)
 	for _, r := range all {
-		if of := r.Original; !r.IsInternal && input.ID == fmt.Sprintf("%x", of.TopicID) {
-			originals[place{of.Partition, of.Offset}] = true
+		of := r.Original
+		if r.IsInternal || input.Saved.ID != fmt.Sprintf("%x", of.TopicID) || !p.KeepsOffsets(input, of.Partition) {
+			continue
 		}
+		// The task skips the copy of a record that has failed in another pass, so that original must stay.
+		readings := input.Saved.Committed(of.Partition).Meta.Source.Readings.Continued()
+		originals[place{of.Partition, of.Offset}] = !readings.Repeats(of.Offset, of.Reading)
 	}
 	return rows.Through(func(partition int32, r *engine.Record, emit Emit) error {
 		if origin, ok := originIn(r); ok && originals[origin] {
