@@ -178,7 +178,7 @@ func (p *Plan) withoutReplayed(rows Rows, input *Position, all []*replayed.Repla
 		if r.IsInternal || input.Saved.ID != fmt.Sprintf("%x", of.TopicID) || !p.KeepsOffsets(input, of.Partition) {
 			continue
 		}
-		// The task skips the copy of a record that has failed in another pass, so that original must stay.
+		// The task skips the copy of a record that has failed in another pass, so its original stays.
 		readings := input.Saved.Committed(of.Partition).Meta.Source.Readings.Continued()
 		originals[place{of.Partition, of.Offset}] = !readings.Repeats(of.Offset, of.Reading)
 	}
