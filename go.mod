@@ -28,11 +28,11 @@ require (
 	github.com/tidwall/btree v1.8.2
 	github.com/twmb/avro v1.12.1
 	github.com/twmb/franz-go v1.22.6
-	github.com/twmb/franz-go/pkg/kadm v1.20.1
+	github.com/twmb/franz-go/pkg/kadm v1.20.2
 	github.com/twmb/franz-go/pkg/kfake v0.0.0-20260918054303-01f206a7e32c
 	github.com/twmb/franz-go/pkg/kmsg v1.15.3
-	github.com/twmb/franz-go/pkg/sr v1.9.0
-	github.com/twmb/franz-go/plugin/kotel v1.7.1
+	github.com/twmb/franz-go/pkg/sr v1.10.1
+	github.com/twmb/franz-go/plugin/kotel v1.8.1
 	github.com/twmb/murmur3 v1.2.2
 	github.com/youmark/pkcs8 v0.0.0-20240726163527-a2c0da244d78
 	go.opentelemetry.io/otel v1.48.0
