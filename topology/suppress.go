@@ -116,7 +116,7 @@ func (t Table[K, V]) Throttle[D duration](name string, d D, opts ...BufferOption
 // update is as old as u says. Its age is counted from the largest event time that has reached
 // Suppress. When MaxRecords or MaxBytes is exceeded, the oldest rows are sent early; with
 // StopWhenFull the application stops. The store is called `<name>-store`. As with Throttle, all of
-// it is in memory, and a row that is due goes before its next update.
+// it is in memory. Except with NewUnordered, a row that is due goes before its next update.
 //
 // Build rejects Suppress and Throttle on a VersionedTable. It also rejects them on a table that
 // Filter or MapValues derives from one, unless Stored gives that table a store of its own.
