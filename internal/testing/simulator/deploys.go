@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -141,14 +142,51 @@ func (s *run) approve(next *release) (isApproved bool, _ error) {
 		_, cause, _ := strings.Cut(c.text, "Refused: ")
 		s.refused(deployMove, cause)
 		if len(next.extras) < len(previous.extras) && strings.Contains(cause, "this build would not read them") {
-			s.release.Store(previous) // the producers do not stop
-			return false, nil
+			return false, s.giveUpRemoval(previous, cause) // the producers do not stop
 		}
 		if next.declaresNew || !asksForRename(cause) {
 			return false, fmt.Errorf("plan refuses the deploy: %s", cause)
 		}
 		next.declaresNew = true
 	}
+}
+
+// giveUpRemoval goes back to the previous release. It returns an error unless each refusal names
+// a sorting topic that only this release has, or asks for a rename.
+func (s *run) giveUpRemoval(previous *release, refusals string) error {
+	kept, err := s.sortingTopics()
+	if err != nil {
+		return err
+	}
+	s.release.Store(previous)
+	former, err := s.sortingTopics()
+	if err != nil {
+		return err
+	}
+	removed := slices.DeleteFunc(former, func(topic string) bool { return slices.Contains(kept, topic) })
+	for refusal := range strings.SplitSeq(refusals, "Refused: ") {
+		isNamed := func(topic string) bool { return strings.Contains(refusal, topic) }
+		if !slices.ContainsFunc(removed, isNamed) && !asksForRename(refusal) {
+			return fmt.Errorf("plan refuses a deploy that removes the sorting topics %v: %s", removed, refusal)
+		}
+	}
+	return nil
+}
+
+// sortingTopics returns those of the release with which instances start.
+func (s *run) sortingTopics() (topics []string, _ error) {
+	top, err := s.build(s.application())
+	if err != nil {
+		return nil, err
+	}
+	for _, sub := range graph.GraphOf(top).Subs {
+		for _, in := range sub.Inputs {
+			if in.Sorts != nil {
+				topics = append(topics, in.Full(s.application()))
+			}
+		}
+	}
+	return topics, nil
 }
 
 func asksForRename(refusal string) bool { return strings.Contains(refusal, "store.Renamed") }
