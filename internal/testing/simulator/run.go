@@ -344,12 +344,15 @@ func (s *run) settle() error {
 		s.start(s.application(), "")
 	}
 	s.tell("all bursts and moves are over")
-	began := time.Now()
+	began, lastResult := time.Now(), time.Now()
 	verdict, changed, progress, wasCaughtUp := sync.OnceValue(s.judge), began, int64(-1), false
 	for s.sleep(2 * time.Second) {
 		hasNew, err := s.readResults()
 		if err != nil {
 			return err
+		}
+		if hasNew {
+			lastResult = time.Now()
 		}
 		records, isCaughtUp := s.progress()
 		// An abort takes back a nudge, whose wait then begins anew.
@@ -362,8 +365,11 @@ func (s *run) settle() error {
 		} else if time.Since(changed) >= wait && errors.Is(verdict(), catalog.ErrMissing) { // a verdict is costly
 			wait = s.Case.Patience + commits
 		}
+		isOverdue := time.Since(began) > longest
 		switch {
-		case time.Since(began) > longest:
+		case isOverdue && time.Since(lastResult) < commits && errors.Is(verdict(), catalog.ErrMissing):
+			began = time.Now() // with one call at a time, the pairs of a join can take longer
+		case isOverdue:
 			return errors.Join(fmt.Errorf("the application is still busy %v after the last burst", longest), verdict())
 		case time.Since(changed) < wait:
 		case !isCaughtUp && verdict() == nil:
