@@ -19,6 +19,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/internal/state/diskimage"
+	"github.com/kolkstreams/kolk/topology"
 )
 
 // Guarantees has the guarantees by their names in Kafka.
@@ -160,22 +161,31 @@ func RunInstance(ctx context.Context, s Spec, out io.Writer) error {
 	if s.CopyStores {
 		r.copyStores(&c)
 	}
+	err = r.runApp(ctx, t, c, s.LongIntervals)
+	// A start gives up after a minute. On a busy machine, a killed broker can be gone for longer.
+	for errors.Is(err, kolk.ErrUnreachable) && ctx.Err() == nil {
+		err = r.runApp(ctx, t, c, s.LongIntervals)
+	}
+	if err != nil {
+		r.tell(Event{Event: "failed", Error: err.Error()})
+		return errors.Join(fmt.Errorf("run %s", s.Application), err)
+	}
+	return nil
+}
+
+// runApp runs a topology until ctx ends, and reports when it is ready.
+func (r *reporter) runApp(ctx context.Context, t *topology.Topology, c kolk.Config, feignsBacklog bool) error {
 	app, err := kolk.New(t, c)
 	if err != nil {
 		return err
 	}
 	settings := host.Of(app).Settings()
-	settings.FeignsBacklog = s.LongIntervals
+	settings.FeignsBacklog = feignsBacklog
 	host.Of(app).Settings = func() instance.Config { return settings }
 	ended := make(chan error, 1)
 	go func() { ended <- app.Run(ctx) }()
 	if err := app.WaitReady(ctx); err == nil {
 		r.tell(ready(app.Health()))
 	}
-	err = <-ended
-	if err != nil {
-		r.tell(Event{Event: "failed", Error: err.Error()})
-		return errors.Join(fmt.Errorf("run %s", s.Application), err)
-	}
-	return nil
+	return <-ended
 }
