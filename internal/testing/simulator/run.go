@@ -336,6 +336,8 @@ const (
 	recovery = 3 * time.Minute
 	// longest limits the wait for an application that never stops sending.
 	longest = 30 * time.Minute
+	// longestForMissing replaces it while results are missing, and new ones still come.
+	longestForMissing = 2 * time.Hour
 )
 
 // settle waits until nothing has changed for long enough, and returns the verdict.
@@ -344,7 +346,7 @@ func (s *run) settle() error {
 		s.start(s.application(), "")
 	}
 	s.tell("all bursts and moves are over")
-	began, lastResult := time.Now(), time.Now()
+	began, lastResult, limit := time.Now(), time.Now(), longest
 	verdict, changed, progress, wasCaughtUp := sync.OnceValue(s.judge), began, int64(-1), false
 	for s.sleep(2 * time.Second) {
 		hasNew, err := s.readResults()
@@ -365,12 +367,13 @@ func (s *run) settle() error {
 		} else if time.Since(changed) >= wait && errors.Is(verdict(), catalog.ErrMissing) { // a verdict is costly
 			wait = s.Case.Patience + commits
 		}
-		isOverdue := time.Since(began) > longest
+		isOverdue := time.Since(began) > limit
+		mayWaitOn := limit == longest && time.Since(lastResult) < commits
 		switch {
-		case isOverdue && time.Since(lastResult) < commits && errors.Is(verdict(), catalog.ErrMissing):
-			began = time.Now() // with one call at a time, the pairs of a join can take longer
+		case isOverdue && mayWaitOn && errors.Is(verdict(), catalog.ErrMissing):
+			limit = longestForMissing // with one call at a time, the pairs of a join take long
 		case isOverdue:
-			return errors.Join(fmt.Errorf("the application is still busy %v after the last burst", longest), verdict())
+			return errors.Join(fmt.Errorf("the application is still busy %v after the last burst", limit), verdict())
 		case time.Since(changed) < wait:
 		case !isCaughtUp && verdict() == nil:
 			return fmt.Errorf("the application has not read its input, or is not ready, %v after its last record", wait)
