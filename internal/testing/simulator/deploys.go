@@ -5,6 +5,7 @@ package simulator
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -151,8 +152,10 @@ func (s *run) approve(next *release) (isApproved bool, _ error) {
 	}
 }
 
-// giveUpRemoval goes back to the previous release. It returns an error unless each refusal names
-// a sorting topic that only this release has, or asks for a rename.
+var sortingTopicName = regexp.MustCompile(`[\w.-]+-sorted-repartition`)
+
+// giveUpRemoval goes back to the previous release. It returns an error unless each refusal is
+// about sorting topics that only this release has, or asks for a rename.
 func (s *run) giveUpRemoval(previous *release, refusals string) error {
 	kept, err := s.sortingTopics()
 	if err != nil {
@@ -165,8 +168,9 @@ func (s *run) giveUpRemoval(previous *release, refusals string) error {
 	}
 	removed := slices.DeleteFunc(former, func(topic string) bool { return slices.Contains(kept, topic) })
 	for refusal := range strings.SplitSeq(refusals, "Refused: ") {
-		isNamed := func(topic string) bool { return strings.Contains(refusal, topic) }
-		if !slices.ContainsFunc(removed, isNamed) && !asksForRename(refusal) {
+		named := sortingTopicName.FindAllString(refusal, -1) // one refusal can have several
+		isKept := func(topic string) bool { return !slices.Contains(removed, topic) }
+		if (len(named) == 0 || slices.ContainsFunc(named, isKept)) && !asksForRename(refusal) {
 			return fmt.Errorf("plan refuses a deploy that removes the sorting topics %v: %s", removed, refusal)
 		}
 	}
