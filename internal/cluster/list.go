@@ -44,8 +44,11 @@ func List(ctx context.Context, client *kgo.Client, b Bound, topics ...string) Li
 		return l
 	}
 	if b > 0 {
+		// kadm.ListOffsetsAfterMilli drops a partition that a leader omits, so it would look deleted.
+		// The ends come first, or records that arrive between the two requests would be skipped.
 		// This waits for a dead leader, because the second request cannot follow one that is cut short.
-		l.found, l.err = admin.ListOffsetsAfterMilli(ctx, int64(b), topics...)
+		l.found, l.err = admin.ListEndOffsets(ctx, topics...)
+		l.findTime(ctx, client, int64(b))
 		return l
 	}
 	l.err = unlessLeaderIsDead(ctx, client, topics, func(ctx context.Context) (err error) {
@@ -60,6 +63,51 @@ func List(ctx context.Context, client *kgo.Client, b Bound, topics ...string) Li
 		return err
 	})
 	return l
+}
+
+// findTime replaces the ends in l with the first offsets of a time, where a record is that late.
+func (l *Listing) findTime(ctx context.Context, client *kgo.Client, at int64) {
+	req, ends := kmsg.NewPtrListOffsetsRequest(), make(map[progress.TopicPartition]int64)
+	for topic, partitions := range l.found {
+		asked := kmsg.ListOffsetsRequestTopic{Topic: topic}
+		for p, o := range partitions {
+			if o.Err != nil { // At returns that error
+				continue
+			}
+			x := kmsg.NewListOffsetsRequestTopicPartition()
+			x.Partition, x.Timestamp = p, at
+			asked.Partitions = append(asked.Partitions, x)
+			ends[progress.TopicPartition{Topic: topic, Partition: p}] = o.Offset
+			o.Offset = -1 // if its leader does not answer, the end must not pass for the result
+			partitions[p] = o
+		}
+		if len(asked.Partitions) > 0 {
+			req.Topics = append(req.Topics, asked)
+		}
+	}
+	if len(ends) == 0 {
+		return
+	}
+	for _, shard := range client.RequestSharded(ctx, req) {
+		if shard.Err != nil {
+			l.err = cmp.Or(l.err, shard.Err)
+			continue
+		}
+		for _, topic := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
+			for _, p := range topic.Partitions {
+				offset, wasAsked := ends[progress.TopicPartition{Topic: topic.Topic, Partition: p.Partition}]
+				if !wasAsked {
+					continue
+				}
+				if p.Offset >= 0 {
+					offset = p.Offset
+				}
+				o := l.found[topic.Topic][p.Partition]
+				o.Offset, o.Timestamp, o.Err = offset, p.Timestamp, kerr.ErrorForCode(p.ErrorCode)
+				l.found[topic.Topic][p.Partition] = o
+			}
+		}
+	}
 }
 
 // wholeTopic is the partition under which kadm keeps the error of a topic.

@@ -57,7 +57,7 @@ func TestStartAtATimeSkipsNoRecordThatArrivesDuringTheLookUp(t *testing.T) {
 		"only old":      {start: graph.Start{At: at.UnixMilli()}, arrivals: []time.Time{old, old}, want: 3},
 		"after the end": {start: graph.Start{At: at.UnixMilli()}, later: []time.Time{old, at, at}, want: 2},
 		"refused":       {start: graph.Start{At: at.UnixMilli()}, refusal: kerr.NotLeaderForPartition},
-		"omitted":       {start: graph.Start{At: at.UnixMilli()}, refusal: kerr.UnknownTopicOrPartition, isOmitted: true},
+		"omitted":       {start: graph.Start{At: at.UnixMilli()}, refusal: kerr.OffsetNotAvailable, isOmitted: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
