@@ -23,6 +23,7 @@ import (
 
 	"github.com/kolkstreams/kolk/integration/kafka"
 	"github.com/kolkstreams/kolk/integration/postgres"
+	"github.com/kolkstreams/kolk/integration/registry"
 )
 
 var update = flag.Bool("update", false, "keep the records as the testdata of package debezium")
@@ -82,7 +83,7 @@ func (s servers) record(t *testing.T, connect process, name string, topics []str
 		}
 		return nil
 	}, connect)
-	reg, err := sr.NewClient(sr.URLs(s.registry.URL))
+	reg, err := sr.NewClient(sr.URLs(s.registry.URL), registry.LongTimeout())
 	check(t, err)
 	subjects, err := reg.Subjects(t.Context())
 	check(t, err)

@@ -114,11 +114,11 @@ func binds[T any](t *testing.T, s serde.Serde[T]) func(serde.Target) error {
 
 func TestSchemaChangesAtAStart(t *testing.T) {
 	r, c := registry.Start(t), kafka.Shared(t)
-	client, err := sr.NewClient(sr.URLs(r.URL))
+	client, err := sr.NewClient(sr.URLs(r.URL), registry.LongTimeout())
 	if err != nil {
 		t.Fatal(err)
 	}
-	reg, err := kolkregistry.New(r.URL)
+	reg, err := kolkregistry.New(r.URL, registry.LongTimeout())
 	if err != nil {
 		t.Fatal(err)
 	}

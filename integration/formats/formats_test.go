@@ -179,11 +179,11 @@ var rats = cmp.Comparer(func(a, b *big.Rat) bool { return a == b || a != nil && 
 
 func TestRecordsAreThoseOfJavaAndPython(t *testing.T) {
 	r := registry.Start(t)
-	reg, err := kolkregistry.New(r.URL)
+	reg, err := kolkregistry.New(r.URL, registry.LongTimeout())
 	if err != nil {
 		t.Fatal(err)
 	}
-	client, err := sr.NewClient(sr.URLs(r.URL))
+	client, err := sr.NewClient(sr.URLs(r.URL), registry.LongTimeout())
 	if err != nil {
 		t.Fatal(err)
 	}

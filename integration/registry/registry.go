@@ -3,7 +3,7 @@
 // schemas in memory and refuses incompatible ones.
 //
 //	r := registry.Start(t)                         // ends with the test
-//	client, err := sr.NewClient(sr.URLs(r.URL))
+//	client, err := sr.NewClient(sr.URLs(r.URL), registry.LongTimeout())
 //
 // The first start on a machine downloads 160 MB. A start takes several seconds, so tests of one kind
 // share a server and have subjects of their own.
@@ -31,6 +31,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/sr"
+
 	"github.com/kolkstreams/kolk/integration/child"
 	"github.com/kolkstreams/kolk/integration/maven"
 	"github.com/kolkstreams/kolk/integration/wait"
@@ -46,6 +48,10 @@ type Registry struct {
 	process *child.Process
 	log     *output
 }
+
+// LongTimeout is the option that every client of the server needs. The first request of each kind
+// loads classes, which on a busy machine takes longer than the five seconds that sr allows.
+func LongTimeout() sr.ClientOpt { return sr.HTTPClient(&http.Client{Timeout: 2 * time.Minute}) }
 
 // Start starts a registry for a test, and ends it with the test. Without Java the test fails and
 // says what to install.

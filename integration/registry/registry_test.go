@@ -35,7 +35,7 @@ var kinds = map[string]kind{
 }
 
 func TestRegistryKeepsCompatibleSchemas(t *testing.T) {
-	client, err := sr.NewClient(sr.URLs(registry.Start(t).URL))
+	client, err := sr.NewClient(sr.URLs(registry.Start(t).URL), registry.LongTimeout())
 	if err != nil {
 		t.Fatal(err)
 	}
