@@ -34,7 +34,7 @@ type Plan struct {
 }
 
 // order describes the records on an edge. Calls change nothing here: their results keep their
-// order, and what meets them waits.
+// order, and what meets them waits. Plan.delaysTombstones is the exception.
 type order struct {
 	// isLost is set if records may be further behind one another than they were in their partitions.
 	isLost bool
@@ -278,7 +278,7 @@ func (p *Plan) out(n *graph.Node) (o order) {
 	case n.Holds == graph.UntilCommit && n.Sends == graph.Events:
 		o.isCombined = true
 	case n.Holds == graph.UntilEventTime, n.Holds == graph.UntilCommit, n.Earliest != nil,
-		o.isCombined && n.WrittenStore != "":
+		o.isCombined && n.WrittenStore != "", p.delaysTombstones(n):
 		o.isLost = true
 	}
 	// Timers and deletes come in the order of the task's records, as long as they go by nothing else.
@@ -292,6 +292,20 @@ func (p *Plan) out(n *graph.Node) (o order) {
 	}
 	p.orders[n] = o
 	return o
+}
+
+// delaysTombstones reports whether a node is a call that may send the result for an imported
+// tombstone when the task has come as far as its Kafka timestamp. A clock without a limit would
+// believe that time, and close the windows of the import. See
+// TestHeldTombstoneClosesNoWindowWhenTheImportEnds.
+func (p *Plan) delaysTombstones(n *graph.Node) bool {
+	if !p.isOrdered || n.Holds != graph.UntilAnswer {
+		return false
+	}
+	upstream := graph.Walk(p.before, n)
+	hasOwnTime := func(m *graph.Node) bool { return p.flow.Input[m] != nil && p.flow.Input[m].HasOwnTime }
+	isTable := func(m *graph.Node) bool { return m.ReplacesRows }
+	return slices.ContainsFunc(upstream, hasOwnTime) && slices.ContainsFunc(upstream, isTable)
 }
 
 // isWrittenOutOfTurn reports whether, even without a race, one task may write later records to the

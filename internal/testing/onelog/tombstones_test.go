@@ -128,27 +128,34 @@ func TestImportedTombstoneMovesNoClockOfAnOperator(t *testing.T) {
 	}
 }
 
-// These operators send the record of the tombstone in a later step, or after a restart.
+type rowTable = topology.Table[string, event]
+
+// holders send the record of a tombstone in a later step, or after a restart.
+var holders = map[string]func(rowTable) stream{
+	"call":     func(t rowTable) stream { return slowly(changes(t)) },
+	"OnCommit": func(t rowTable) stream { return changes(t.OnCommit()) },
+	"Throttle": func(t rowTable) stream { return changes(t.Throttle("seldom", second)) },
+	"InOrder":  func(t rowTable) stream { return changes(t).InOrder("sorted", second) },
+}
+
+// countHeld counts by the hour what a holder sends for the rows of a topic.
+func countHeld(from topic, hold func(rowTable) stream, repartitions bool) job {
+	return strict(func(b *topology.Builder) {
+		held := hold(b.Table("prices", from, few))
+		if repartitions {
+			held = held.Repartition("moved")
+		}
+		finals(held.GroupByKey().Windowed(window.Tumbling(hour).Grace(0)).Count("n"))
+	})
+}
+
 func TestHeldTombstoneClosesNoWindow(t *testing.T) {
-	type prices = topology.Table[string, event]
-	holders := map[string]func(prices) stream{
-		"call":     func(t prices) stream { return slowly(changes(t)) },
-		"OnCommit": func(t prices) stream { return changes(t.OnCommit()) },
-		"Throttle": func(t prices) stream { return changes(t.Throttle("seldom", second)) },
-		"InOrder":  func(t prices) stream { return changes(t).InOrder("sorted", second) },
-	}
 	for name, hold := range holders {
 		for then, from := range map[string]topic{
 			"a window": rows, "a restart": rows.InLogOrder(), "a repartition topic": rows.InLogOrder(),
 		} {
 			t.Run(name+"/"+then, func(t *testing.T) {
-				hourly := strict(func(b *topology.Builder) {
-					held := hold(b.Table("prices", from, few))
-					if then == "a repartition topic" {
-						held = held.Repartition("moved")
-					}
-					finals(held.GroupByKey().Windowed(window.Tumbling(hour).Grace(0)).Count("n"))
-				})
+				hourly := countHeld(from, hold, then == "a repartition topic")
 				inWorld(t, 1, func(w *world) {
 					at := func(d time.Duration) time.Time { return w.at(d - 30*day) }
 					app := w.start(kolk.Config{}, hourly)
@@ -166,6 +173,38 @@ func TestHeldTombstoneClosesNoWindow(t *testing.T) {
 						event{ID: "end", At: at(3*hour + minute)})
 					w.Wait(2 * minute)
 					w.expect("jam=02T00:00:00 1", "egg=02T00:00:00 1", "tea=02T00:00:00 1", "ham=02T00:00:00 1")
+				})
+			})
+		}
+	}
+}
+
+// A row of today takes the task to the timestamp of the tombstone, while that is still held.
+func TestHeldTombstoneClosesNoWindowWhenTheImportEnds(t *testing.T) {
+	for name, hold := range holders {
+		for then, from := range map[string]topic{
+			"a window": rows, "a restart": rows.InLogOrder(), "a repartition topic": rows.InLogOrder(),
+		} {
+			t.Run(name+"/"+then, func(t *testing.T) {
+				hourly := countHeld(from, hold, then == "a repartition topic")
+				inWorld(t, 1, func(w *world) {
+					at := func(d time.Duration) time.Time { return w.at(d - 30*day) }
+					w.send(rows, event{ID: "jam", At: at(-hour)}, event{ID: "egg", At: at(minute)})
+					w.produce(tombstone(rows, "jam"))
+					w.send(rows, event{ID: "tea", At: at(2 * minute)}, event{ID: "ham", At: at(3 * minute)},
+						event{ID: "today"})
+					app := w.start(kolk.Config{}, hourly)
+					w.Wait(20 * second)
+					if then == "a restart" {
+						w.OK(app.Stop())
+						w.start(kolk.Config{}, hourly)
+					}
+					w.Wait(2 * minute)
+					want := []string{"egg=02T00:00:00 1", "tea=02T00:00:00 1", "ham=02T00:00:00 1"}
+					if name != "OnCommit" { // it sends only the delete of jam
+						want = append(want, "jam=01T23:00:00 1")
+					}
+					w.expect(want...)
 				})
 			})
 		}
