@@ -49,8 +49,8 @@ type Registry struct {
 	log     *output
 }
 
-// LongTimeout is the option that every client of the server needs. The first request of each kind
-// loads classes, which on a busy machine takes longer than the five seconds that sr allows.
+// LongTimeout is an option for a test's clients of the server. The first request of each kind loads
+// classes, which on a busy machine takes longer than the five seconds that sr allows.
 func LongTimeout() sr.ClientOpt { return sr.HTTPClient(&http.Client{Timeout: 2 * time.Minute}) }
 
 // Start starts a registry for a test, and ends it with the test. Without Java the test fails and
