@@ -55,7 +55,7 @@ func (p *Plan) OfOperator(n *graph.Node) *Clock {
 		})
 	}
 	o := p.merged(c.Inputs)
-	c.HasLimit = c.HasLimit || o.isLost || o.hasRaced || p.joinsCopies(n)
+	c.HasLimit = c.HasLimit || o.isLost || o.hasRaced || o.hasHeldTombstones || p.joinsCopies(n)
 	if !c.HasLimit && n.GetsUpdates {
 		c.leaders = c.Inputs
 	}

@@ -34,7 +34,7 @@ type Plan struct {
 }
 
 // order describes the records on an edge. Calls change nothing here: their results keep their
-// order, and what meets them waits. Plan.delaysTombstones is the exception.
+// order, and what meets them waits.
 type order struct {
 	// isLost is set if records may be further behind one another than they were in their partitions.
 	isLost bool
@@ -49,6 +49,10 @@ type order struct {
 	// hasRaced is set if the records have passed a sorting topic that several tasks write. It has a
 	// watermark like any other topic, but its reader takes the records in the order of time.
 	hasRaced bool
+	// hasHeldTombstones is set if a call may send the result for an imported tombstone when the task
+	// has come as far as its Kafka timestamp. A clock without a limit would believe that time, and
+	// close the windows of the import (TestHeldTombstoneClosesNoWindowWhenTheImportEnds).
+	hasHeldTombstones bool
 }
 
 // Sink is a node that writes a topic with a watermark.
@@ -239,7 +243,7 @@ func (p *Plan) merged(nodes []*graph.Node) (o order) {
 		x := p.out(n)
 		o = order{isLost: o.isLost || x.isLost || i > 0 && x.delay != o.delay, delay: x.delay,
 			isCombined: o.isCombined || x.isCombined, hasCopies: o.hasCopies || x.hasCopies,
-			hasRaced: o.hasRaced || x.hasRaced}
+			hasRaced: o.hasRaced || x.hasRaced, hasHeldTombstones: o.hasHeldTombstones || x.hasHeldTombstones}
 	}
 	return o
 }
@@ -252,6 +256,7 @@ func (p *Plan) out(n *graph.Node) (o order) {
 	}
 	if in := p.flow.Input[n]; in != nil {
 		o = p.merged(p.flow.Before[n])
+		o.isLost = o.isLost || o.hasHeldTombstones // the time of the partition is then no watermark
 		if p.races && (in.HasUpstream() || in.AwaitsRows) {
 			if in.Sorts != nil && !in.AwaitsRows {
 				// Timers and TTLs must go by all records of the task, as they would behind the user's topic.
@@ -278,8 +283,10 @@ func (p *Plan) out(n *graph.Node) (o order) {
 	case n.Holds == graph.UntilCommit && n.Sends == graph.Events:
 		o.isCombined = true
 	case n.Holds == graph.UntilEventTime, n.Holds == graph.UntilCommit, n.Earliest != nil,
-		o.isCombined && n.WrittenStore != "", p.delaysTombstones(n):
+		o.isCombined && n.WrittenStore != "":
 		o.isLost = true
+	case n.Holds == graph.UntilAnswer && p.isOrdered && p.getsTombstones(n):
+		o.hasHeldTombstones = true
 	}
 	// Timers and deletes come in the order of the task's records, as long as they go by nothing else.
 	if d := p.expiring(n); d != nil || n.IsProcessor {
@@ -294,18 +301,13 @@ func (p *Plan) out(n *graph.Node) (o order) {
 	return o
 }
 
-// delaysTombstones reports whether a node is a call that may send the result for an imported
-// tombstone when the task has come as far as its Kafka timestamp. A clock without a limit would
-// believe that time, and close the windows of the import. See
-// TestHeldTombstoneClosesNoWindowWhenTheImportEnds.
-func (p *Plan) delaysTombstones(n *graph.Node) bool {
-	if !p.isOrdered || n.Holds != graph.UntilAnswer {
-		return false
-	}
-	upstream := graph.Walk(p.before, n)
-	hasOwnTime := func(m *graph.Node) bool { return p.flow.Input[m] != nil && p.flow.Input[m].HasOwnTime }
-	isTable := func(m *graph.Node) bool { return m.ReplacesRows }
-	return slices.ContainsFunc(upstream, hasOwnTime) && slices.ContainsFunc(upstream, isTable)
+// getsTombstones reports whether a node is downstream of a table with TimedBy, whose tombstones
+// have only their Kafka timestamps.
+func (p *Plan) getsTombstones(n *graph.Node) bool {
+	isTimed := func(m *graph.Node) bool { return m.Serdes != nil && m.Serdes.TimeOf != nil }
+	return slices.ContainsFunc(graph.Walk(p.before, n), func(table *graph.Node) bool {
+		return table.ReplacesRows && slices.ContainsFunc(graph.Walk(p.before, table), isTimed)
+	})
 }
 
 // isWrittenOutOfTurn reports whether, even without a race, one task may write later records to the
