@@ -26,12 +26,13 @@ func (o output) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// suffer runs each job under both guarantees with three faults.
+// suffer runs each job with three faults, and the first one also at-least-once. "make chaos" runs
+// all under both guarantees.
 func suffer(t *testing.T, o chaos.Options, jobs ...string) {
 	for seed, job := range jobs {
 		for _, guarantee := range []string{chaos.ExactlyOnce, chaos.AtLeastOnce} {
-			if job == "ordered" && guarantee == chaos.AtLeastOnce {
-				continue // checks little, so it is left to "make chaos"
+			if seed > 0 && guarantee == chaos.AtLeastOnce {
+				continue
 			}
 			t.Run(job+" "+guarantee, func(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
