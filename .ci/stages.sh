@@ -2,9 +2,10 @@
 
 # Most of the time goes into compiling topologies, and half of that into inlining and debug
 # information. The core of the library keeps inlining, because its tests count allocations. Lint and
-# tests have the same flags, so that each package is compiled once.
+# tests have the same flags, so that each package is compiled once. With -trimpath, a clone in another
+# directory finds it in the cache too.
 kolk=github.com/kolkstreams/kolk
-GOFLAGS="$(go env GOFLAGS) -gcflags=all=-dwarf=false -ldflags=-w"
+GOFLAGS="$(go env GOFLAGS) -trimpath -gcflags=all=-dwarf=false -ldflags=-w"
 for packages in debezium examples/... integration/... internal/testing/... internal/tools/... serde/avro \
 	topology topology/topologytest; do
 	GOFLAGS+=" '-gcflags=$kolk/$packages=-l -dwarf=false'"
