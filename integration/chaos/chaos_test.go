@@ -26,12 +26,12 @@ func (o output) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// suffer runs each job with three faults, and the first one also at-least-once. "make chaos" runs
-// all under both guarantees.
+// suffer runs each job with three faults. The first two also run at-least-once, the second with a
+// standby. "make chaos" runs all under both guarantees.
 func suffer(t *testing.T, o chaos.Options, jobs ...string) {
 	for seed, job := range jobs {
 		for _, guarantee := range []string{chaos.ExactlyOnce, chaos.AtLeastOnce} {
-			if seed > 0 && guarantee == chaos.AtLeastOnce {
+			if seed > 1 && guarantee == chaos.AtLeastOnce {
 				continue
 			}
 			t.Run(job+" "+guarantee, func(t *testing.T) {
