@@ -33,8 +33,8 @@ type Plan struct {
 	timerReach map[*graph.Node][]*graph.Node
 }
 
-// order describes the records on an edge. Calls change nothing here: their results keep their
-// order, and what meets them waits.
+// order describes the records on an edge. Calls change only hasHeldTombstones: their results keep
+// their order, and what meets them waits.
 type order struct {
 	// isLost is set if records may be further behind one another than they were in their partitions.
 	isLost bool
