@@ -4,6 +4,7 @@ package onelog
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -208,6 +209,42 @@ func TestHeldTombstoneClosesNoWindowWhenTheImportEnds(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+// A live stream takes the task past the timestamp of the tombstone, while a call still holds that.
+func TestHeldTombstoneMakesNoRowLateBesideALiveStream(t *testing.T) {
+	for name, hold := range holders {
+		t.Run(name, func(t *testing.T) {
+			hourly := strict(func(b *topology.Builder) {
+				prices := b.Table("prices", rows, few)
+				b.Stream(in.InLogOrder()).LeftJoinTable(prices, endLeft).To(other)
+				finals(hold(prices).GroupByKey().Windowed(window.Tumbling(hour).Grace(0)).Count("n"))
+			})
+			inWorld(t, 1, func(w *world) {
+				at := func(d time.Duration) time.Time { return w.at(d - 30*day) }
+				w.send(rows, event{ID: "jam", At: at(-hour)}, event{ID: "egg", At: at(minute)})
+				w.produce(tombstone(rows, "jam"))
+				w.send(rows, event{ID: "tea", At: at(2 * minute)}, event{ID: "ham", At: at(3 * minute)},
+					event{ID: "end", At: at(3 * hour)}, event{ID: "end", At: at(3*hour + minute)})
+				w.send(in, event{ID: "today"})
+				w.start(kolk.Config{}, hourly)
+				w.Wait(2 * minute)
+				want := []string{"egg=02T00:00:00 1", "tea=02T00:00:00 1", "ham=02T00:00:00 1"}
+				if name != "OnCommit" { // it sends only the delete of jam
+					want = append(want, "jam=01T23:00:00 1")
+				}
+				// The task is past the last window of the import, so that may close, with both rows.
+				const last = "end=02T03:00:00 2"
+				if slices.Contains(w.lines(), last) {
+					want = append(want, last)
+				}
+				w.expect(want...)
+				if got := len(w.Read("other")); got != 1 {
+					w.T.Errorf("the live stream has %d results, want 1", got)
+				}
+			})
+		})
 	}
 }
 
