@@ -153,6 +153,11 @@ func (c *Cluster) launch(ctx context.Context, cfg Config, classpath string) erro
 		}
 		n.controllerAddr = fmt.Sprintf("127.0.0.1:%d", controllers[i])
 		props := properties(n, cfg.Nodes, controllers[i], strings.Join(voters, ","))
+		if cfg.QuickStart {
+			// The cleaner clears this buffer for each pass over a partition. At the default of 128 MiB,
+			// a busy broker may take minutes to reach the partition that a test waits for.
+			props["log.cleaner.dedupe.buffer.size"] = fmt.Sprint(4 << 20)
+		}
 		if cfg.SASL {
 			n.addSASL(props, secured[i])
 		}
