@@ -212,7 +212,7 @@ func TestHeldTombstoneClosesNoWindowWhenTheImportEnds(t *testing.T) {
 	}
 }
 
-// A live stream takes the task past the timestamp of the tombstone, while a call still holds that.
+// A live stream takes the task past the timestamp of the tombstone. A call is in flight until then.
 func TestHeldTombstoneMakesNoRowLateBesideALiveStream(t *testing.T) {
 	for name, hold := range holders {
 		t.Run(name, func(t *testing.T) {
@@ -234,9 +234,9 @@ func TestHeldTombstoneMakesNoRowLateBesideALiveStream(t *testing.T) {
 				if name != "OnCommit" { // it sends only the delete of jam
 					want = append(want, "jam=01T23:00:00 1")
 				}
-				// The task is past the last window of the import, so that may close, with both rows.
+				// The call's result comes when the task is past the last window, so that may close.
 				const last = "end=02T03:00:00 2"
-				if slices.Contains(w.lines(), last) {
+				if name == "call" && slices.Contains(w.lines(), last) {
 					want = append(want, last)
 				}
 				w.expect(want...)
