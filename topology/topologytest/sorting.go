@@ -68,7 +68,7 @@ func (d *Driver) timeToSortBy(topic string, e *entry) (at int64, isDeferred bool
 	}
 	t, _ := x.catalog.Topic(topic)
 	at, err := t.EventTime(&e.Record)
-	isTombstone := e.Value == nil && inputs[i].Node.Serdes.TimeOf != nil
+	isTombstone := e.Value == nil && inputs[i].Node.HasTimedBy()
 	if err != nil || at < 0 || isTombstone { // it has no time, so it stays behind the records before it
 		return x.newest, len(x.calls) > 0
 	}

@@ -23,7 +23,7 @@ func (g *Graph) LinkTopics() {
 	}
 	for _, in := range g.Inputs() {
 		isReread := !in.IsInternal() && !g.IsSource(in)
-		in.TakesSentTimes = isReread && (in.Node.Serdes == nil || in.Node.Serdes.TimeOf == nil)
+		in.TakesSentTimes = isReread && !in.Node.HasTimedBy()
 		if in.Repartition || in.HasOwnTime {
 			continue
 		}

@@ -64,3 +64,7 @@ func (s *Sub) KeepsState(n *Node) bool {
 	return n.WrittenStore != "" || len(n.Lookups)+len(n.Stores) > 0 || n.IsProcessor ||
 		slices.ContainsFunc(s.Outputs, func(o *Output) bool { return o.Node == n && (o.Repartition || o.Linked) })
 }
+
+// HasTimedBy reports whether the topic of a node has a function for its event times. Its tombstones
+// then have only their Kafka timestamps.
+func (n *Node) HasTimedBy() bool { return n.Serdes != nil && n.Serdes.TimeOf != nil }

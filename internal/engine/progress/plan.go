@@ -304,9 +304,8 @@ func (p *Plan) out(n *graph.Node) (o order) {
 // getsTombstones reports whether a node is downstream of a table with TimedBy, whose tombstones
 // have only their Kafka timestamps.
 func (p *Plan) getsTombstones(n *graph.Node) bool {
-	isTimed := func(m *graph.Node) bool { return m.Serdes != nil && m.Serdes.TimeOf != nil }
 	return slices.ContainsFunc(graph.Walk(p.before, n), func(table *graph.Node) bool {
-		return table.ReplacesRows && slices.ContainsFunc(graph.Walk(p.before, table), isTimed)
+		return table.ReplacesRows && slices.ContainsFunc(graph.Walk(p.before, table), (*graph.Node).HasTimedBy)
 	})
 }
 

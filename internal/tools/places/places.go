@@ -160,7 +160,7 @@ func TimesOf(catalog *text.Catalog, topic string, in *graph.Input, x changelog.R
 		return times, err
 	}
 	// Under TimedByTimestamp, a tombstone has the same clock as the rows.
-	times.At, times.HasOtherClock = max(at, noTime), x.Value == nil && in.Node.Serdes.TimeOf != nil
+	times.At, times.HasOtherClock = max(at, noTime), x.Value == nil && in.Node.HasTimedBy()
 	if err != nil {
 		times.At = dropped
 	}
