@@ -145,7 +145,7 @@ func (w *delayer) receive(r *engine.Rec) {
 // result of an imported tombstone behind the records before it. At its Kafka timestamp, a release
 // by the wall clock would take the clock there, and end the sorting.
 func (w *delayer) sinceOf(r *engine.Rec) int64 {
-	place, isImported := w.task.Clocks().PlaceOfTombstone(r.Time)
+	place, isImported := w.time.PlaceOfTombstone(r.Time)
 	if !isImported || !w.node.Sorts() {
 		return r.Time
 	}

@@ -52,6 +52,7 @@ func (x *Responder[V]) encode(r *engine.Rec, v V) (b []byte, done bool) {
 
 // send answers a subscription with a row. A nil row means that there is none.
 func (x *Responder[V]) send(r *engine.Rec, s Subscription, from origin, row []byte, at int64) {
+	x.task.Current().SetNode(x.Sink)
 	partition := s.partition
 	if partition == -1 {
 		partition = graph.Partition(s.key, x.count)

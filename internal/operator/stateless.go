@@ -147,7 +147,7 @@ func MapRecord[K comparable, V any, K2 comparable, V2 any](
 			t.Drops().Fail("process", n, r, noTime(x.Time))
 			return
 		}
-		t.Clocks().NoteTime(at)
+		t.Clocks().NoteTime(n, at)
 		previous := *r
 		r.Time, r.NullKey, r.Headers = at, x.NullKey, headerList(x.Headers)
 		next(r, x.Key, x.Value)
@@ -181,7 +181,7 @@ func MapRecordValues[K comparable, V, V2 any](
 			t.Drops().Fail("process", n, r, noTime(x.Time))
 			return
 		}
-		t.Clocks().NoteTime(at)
+		t.Clocks().NoteTime(n, at)
 		previous := *r
 		r.Time, r.Headers = at, headerList(x.Headers)
 		next(r, k, x.Value)

@@ -12,16 +12,17 @@ import (
 // and the timers. Its times are event times in ms.
 type agenda struct {
 	*host
+	sources *sources
 	registered
 
 	streamTime  int64  // see Clocks.StreamTime
 	newest      int64  // the largest sources.headTime that the task has taken; -1 before the first record
 	oldestTaken int64  // see View.OldestTaken
 	most        int64  // see limitOperators; Never between records
-	chosen      int64  // see noteChosen; not committed
 	nudged      *int64 // see meta.Marks.Nudged
 	leastLimit  *int64 // the least limit of all clocks, which the stream time does not pass
 
+	upstreams  upstreams
 	taskClocks []*taskClock
 	processors map[*graph.Node]*taskClock
 	// By slot:
@@ -66,9 +67,10 @@ type committedTimes struct {
 	steps          stepMark
 }
 
-func (ag *agenda) open(h *host, leastLimit *int64) {
+func (ag *agenda) open(h *host, s *sources, leastLimit *int64) {
 	stores := len(h.sub.Stores)
-	*ag = agenda{host: h, streamTime: -1, newest: -1, leastLimit: leastLimit, formerHold: Never, most: Never,
+	*ag = agenda{host: h, sources: s, streamTime: -1, newest: -1, leastLimit: leastLimit, formerHold: Never,
+		most: Never, upstreams: newUpstreams(h.sub),
 		processors: make(map[*graph.Node]*taskClock), writers: make([]*Clock, stores),
 		restored: make([]restored, stores), storeClocks: make([]*taskClock, stores),
 		steps:  steps{stepMark: stepMark{input: -1}},

@@ -38,6 +38,7 @@ type Clock struct {
 type link struct {
 	gate    int // its index
 	name    string
+	node    *graph.Node
 	plan    *progress.Clock
 	lag     *clockLag
 	awaited *[]*inflight.Call // the calls that a nudge of the clock waits for
@@ -79,7 +80,7 @@ func (o *Clock) Received() int64 { return *o.received }
 // Observe takes the event time of a record into account, and reports whether the clock has moved.
 // tombstone.go has the exception.
 func (o *Clock) Observe(at int64) bool {
-	at = o.agenda.believedTime(at)
+	at = o.believedTime(at)
 	if at <= *o.now {
 		return false
 	}

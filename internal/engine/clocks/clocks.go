@@ -15,7 +15,7 @@ type Clocks struct {
 func (cs *Clocks) Open(c Config) {
 	cs.host = newHost(c)
 	cs.sources.open(&cs.host)
-	cs.agenda.open(&cs.host, &cs.limits.least)
+	cs.agenda.open(&cs.host, &cs.sources, &cs.limits.least)
 	cs.places.open(&cs.host, &cs.sources, &cs.agenda)
 	cs.limits.open(&cs.host, &cs.sources, &cs.agenda)
 	for _, n := range cs.sub.Nodes {

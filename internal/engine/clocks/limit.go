@@ -140,7 +140,7 @@ func (lim *limits) gateOf(o *Clock) *gate { return lim.gates[o.link.gate] }
 
 // link returns what the gate's clock may know of it.
 func (g *gate) link() link {
-	return link{gate: g.index, name: g.name, plan: g.Clock, lag: &g.lag, awaited: &g.awaited}
+	return link{gate: g.index, name: g.name, node: g.node, plan: g.Clock, lag: &g.lag, awaited: &g.awaited}
 }
 
 // attach makes a clock that of the gate.

@@ -81,9 +81,9 @@ func (op *Operators) LatePlace() int64 {
 	return op.places.latePlace(op.current.Rec().Time)
 }
 
-// NoteTime is called before user code gives the present record a time.
-func (op *Operators) NoteTime(at int64) {
-	op.agenda.noteChosen(at)
+// NoteTime is called before user code at a node gives the present record a time.
+func (op *Operators) NoteTime(n *graph.Node, at int64) {
+	op.agenda.noteChosen(n, at)
 	if op.isOrdered && at < op.current.Rec().Time {
 		op.places.noteSetBack()
 	}
@@ -91,13 +91,13 @@ func (op *Operators) NoteTime(at int64) {
 
 // NoteForward is called when a processor sends a record with a time.
 func (op *Operators) NoteForward(n *graph.Node, at int64) {
-	op.agenda.noteChosen(at)
+	op.agenda.noteChosen(n, at)
 	isEarlier := at < op.current.Rec().Time
 	if op.agenda.inTimer.IsOnWall() { // the record's time is the wall clock, which is later than most events
 		isEarlier = isEarlier && at < op.agenda.timeAt(n)
 	}
 	if isEarlier {
-		op.NoteTime(at)
+		op.NoteTime(n, at)
 	}
 	isWatched := len(op.limits.sinks) > 0 || op.hasPlannedLimits
 	op.agenda.noteForward(n, at, isEarlier, isWatched)

@@ -98,7 +98,8 @@ func (pl *places) sortedStamp(at, notBefore int64) order.Stamp {
 	default:
 		s = pl.stamper.OfClock(at, reached)
 	}
-	if pl.agenda.isTimeOfTombstone(at) { // without the flag, the reader's clocks would go there
+	// Without the flag, the reader's clocks would go there.
+	if pl.agenda.isTimeOfTombstone(pl.current.Node(), at) {
 		if s.IsWatermark() && pl.current.Rec().Input >= 0 { // its timers still go to the place
 			s.Flags |= order.Plausible
 		}

@@ -7,7 +7,7 @@ package clocks
 // ObserveInSteps is Clock.Observe for an operator that holds the record. If that sorts
 // records for timers or a TTL, the task moves its clock after the record, one due time at a time.
 func (w *Item) ObserveInSteps(at int64) {
-	at = w.agenda.believedTime(at)
+	at = w.Time.believedTime(at)
 	releases := at > w.Time.Now() && w.movesInSteps() && w.Due() <= at
 	if !releases {
 		w.Time.Observe(at)

@@ -1,8 +1,7 @@
 package clocks
 
 import (
-	"slices"
-
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/order"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -64,42 +63,41 @@ func (ag *agenda) hasRead(at int64) bool {
 // limitOperators says how far the present record may move the clocks of operators.
 func (ag *agenda) limitOperators(most int64) { ag.most = most }
 
-// noteChosen takes a time that user code gives to a record. It ignores one that may follow from the
-// timestamp of a tombstone, and one past all those: either would make the clocks believe them.
-func (ag *agenda) noteChosen(at int64) {
-	if at <= max(ag.chosen, ag.newest) || !ag.hasRead(at) {
-		return
-	}
-	if was := ag.current.Rec().Time; was != at && ag.believedTime(was) == was {
-		ag.chosen = at
-	}
-}
-
 // believedTime returns how far a record with an event time moves the clock of an operator.
-func (ag *agenda) believedTime(at int64) int64 {
-	if at > ag.newest && ag.most == Never && ag.isTimeOfTombstone(at) {
+func (o *Clock) believedTime(at int64) int64 {
+	ag := o.agenda
+	// The first condition is only a shortcut: isTimeOfTombstone looks at this clock too.
+	if at-order.ClockSkew > *o.received && ag.most == Never && ag.isTimeOfTombstone(o.link.node, at) {
 		return 0 // moves no clock, but gives a new one a time, or its item would never be due
 	}
 	return min(at, ag.most)
 }
 
-// isTimeOfTombstone reports whether a time can only follow from the timestamp of a tombstone: the
-// task has read that far, but its rows, its clocks and its user code are well behind. Such a time
-// outlives the step of its tombstone in an operator that holds records, in a call and in an
-// aggregate. One that is less far ahead is believed, like that of a producer with a fast clock.
-func (ag *agenda) isTimeOfTombstone(at int64) bool {
-	near := span.Sub(at, order.ClockSkew)
-	if near <= max(ag.newest, ag.chosen) || !ag.hasRead(at) {
-		return false
-	}
-	// A place or a nudge may have taken a clock there, whose results have such times.
-	return !slices.ContainsFunc(ag.times, func(c *Clock) bool { return c.Received() >= near }) &&
-		!slices.ContainsFunc(ag.taskClocks, func(c *taskClock) bool { return c.Now() >= near })
-}
-
 // PlaceOfTombstone reports whether the present record has the timestamp of an imported tombstone as
 // its event time. place is then its estimate, or 0 if the step of the tombstone is over.
-func (op *Operators) PlaceOfTombstone(at int64) (place int64, isImported bool) {
-	place = op.agenda.believedTime(at)
-	return place, place < span.Sub(at, order.ClockSkew) && op.agenda.hasRead(at)
+func (o *Clock) PlaceOfTombstone(at int64) (place int64, isImported bool) {
+	place = o.believedTime(at)
+	return place, place < span.Sub(at, order.ClockSkew) && o.agenda.hasRead(at)
+}
+
+// isTimeOfTombstone reports whether the time of a record at a node can only follow from the
+// timestamp of a tombstone: the task has read one that late, and all else upstream of the node is
+// well behind. Such a time outlives the step of its tombstone in an operator that holds records, in
+// a call and in an aggregate. One that is less far ahead is believed, like that of a producer with
+// a fast clock.
+func (ag *agenda) isTimeOfTombstone(n *graph.Node, at int64) bool {
+	return ag.sources.hasImportedTombstone(at) && ag.isAheadOfUpstream(n, at)
+}
+
+// hasImportedTombstone reports whether an input has had a tombstone with a timestamp of at least
+// some time, and its rows are well behind that time.
+func (src *sources) hasImportedTombstone(at int64) bool {
+	for i := range src.inputs {
+		// A rollback takes the partition's time back, but not otherTime.
+		isRead := at <= src.inputs[i].otherTime && at <= src.queues.PartitionTime(i)
+		if isRead && src.partitionTime(i) < span.Sub(at, order.ClockSkew) {
+			return true
+		}
+	}
+	return false
 }

@@ -4,7 +4,8 @@ package onelog
 
 import (
 	"context"
-	"slices"
+	"fmt"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -98,16 +99,15 @@ func changes(t topology.Table[string, event]) stream {
 }
 
 func TestImportedTombstoneMovesNoClockOfAnOperator(t *testing.T) {
-	hourly := func(s stream) { finals(s.GroupByKey().Windowed(window.Tumbling(hour).Grace(0)).Count("n")) }
 	const counted = "tea=02T00:00:00 3"
 	for name, c := range map[string]struct {
 		declare job
 		want    string
 	}{
-		"window": {func(b *topology.Builder) { hourly(changes(table(b))) }, counted},
+		"window": {func(b *topology.Builder) { countHourly(changes(table(b))) }, counted},
 		"nudge behind a processor": {func(b *topology.Builder) {
 			passed := changes(table(b)).ProcessValues("pass", func() relay { return relay{} }).Stream
-			hourly(passed.Filter(func(key string, _ event) bool { return key == "tea" }))
+			countHourly(passed.Filter(func(key string, _ event) bool { return key == "tea" }))
 		}, counted},
 		"Throttle": {func(b *topology.Builder) {
 			numbers(b.Table("prices", rows, few).Throttle("hourly", hour).Stream())
@@ -139,6 +139,10 @@ var holders = map[string]func(rowTable) stream{
 	"InOrder":  func(t rowTable) stream { return changes(t).InOrder("sorted", second) },
 }
 
+func countHourly(s stream) {
+	finals(s.GroupByKey().Windowed(window.Tumbling(hour).Grace(0)).Count("n"))
+}
+
 // countHeld counts by the hour what a holder sends for the rows of a topic.
 func countHeld(from topic, hold func(rowTable) stream, repartitions bool) job {
 	return strict(func(b *topology.Builder) {
@@ -146,7 +150,16 @@ func countHeld(from topic, hold func(rowTable) stream, repartitions bool) job {
 		if repartitions {
 			held = held.Repartition("moved")
 		}
-		finals(held.GroupByKey().Windowed(window.Tumbling(hour).Grace(0)).Count("n"))
+		countHourly(held)
+	})
+}
+
+// countBesideAStream is countHeld in a task that also joins a stream with the table.
+func countBesideAStream(bound store.Bound, hold func(rowTable) stream) job {
+	return strict(func(b *topology.Builder) {
+		prices := b.Table("prices", rows, bound)
+		b.Stream(in.InLogOrder()).LeftJoinTable(prices, endLeft).To(other)
+		countHourly(hold(prices))
 	})
 }
 
@@ -212,40 +225,100 @@ func TestHeldTombstoneClosesNoWindowWhenTheImportEnds(t *testing.T) {
 	}
 }
 
-// A live stream takes the task past the timestamp of the tombstone. A call is in flight until then.
+// A live stream takes the task to today while the tombstone is held, and the import then goes on.
 func TestHeldTombstoneMakesNoRowLateBesideALiveStream(t *testing.T) {
-	for name, hold := range holders {
-		t.Run(name, func(t *testing.T) {
-			hourly := strict(func(b *topology.Builder) {
-				prices := b.Table("prices", rows, few)
-				b.Stream(in.InLogOrder()).LeftJoinTable(prices, endLeft).To(other)
-				finals(hold(prices).GroupByKey().Windowed(window.Tumbling(hour).Grace(0)).Count("n"))
-			})
-			inWorld(t, 1, func(w *world) {
-				at := func(d time.Duration) time.Time { return w.at(d - 30*day) }
-				w.send(rows, event{ID: "jam", At: at(-hour)}, event{ID: "egg", At: at(minute)})
-				w.produce(tombstone(rows, "jam"))
-				w.send(rows, event{ID: "tea", At: at(2 * minute)}, event{ID: "ham", At: at(3 * minute)},
-					event{ID: "end", At: at(3 * hour)}, event{ID: "end", At: at(3*hour + minute)})
-				w.send(in, event{ID: "today"})
-				w.start(kolk.Config{}, hourly)
-				w.Wait(2 * minute)
-				want := []string{"egg=02T00:00:00 1", "tea=02T00:00:00 1", "ham=02T00:00:00 1"}
-				if name != "OnCommit" { // it sends only the delete of jam
-					want = append(want, "jam=01T23:00:00 1")
-				}
-				// The call's result comes when the task is past the last window, so that may close.
-				const last = "end=02T03:00:00 2"
-				if name == "call" && slices.Contains(w.lines(), last) {
-					want = append(want, last)
-				}
-				w.expect(want...)
-				if got := len(w.Read("other")); got != 1 {
-					w.T.Errorf("the live stream has %d results, want 1", got)
-				}
-			})
-		})
+	all := maps.Clone(holders)
+	all["nothing"] = changes
+	all["processor and call"] = func(t rowTable) stream {
+		return slowly(changes(t).ProcessValues("pass", func() relay { return relay{} }).Stream)
 	}
+	for name, hold := range all {
+		for _, restarts := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s/restart=%t", name, restarts), func(t *testing.T) {
+				hourly := countBesideAStream(store.TTL(90*day), hold)
+				inWorld(t, 1, func(w *world) {
+					at := func(d time.Duration) time.Time { return w.at(d - 30*day) }
+					app := w.start(kolk.Config{}, hourly)
+					w.send(rows, event{ID: "jam", At: at(0)}, event{ID: "tea", At: at(minute)})
+					w.Wait(minute)
+					w.send(in, event{ID: "today"})
+					w.produce(tombstone(rows, "jam"))
+					w.Wait(20 * second)
+					if restarts {
+						w.OK(app.Stop())
+						w.start(kolk.Config{}, hourly)
+					}
+					w.Wait(2 * minute)
+					w.expect()
+					w.send(rows, event{ID: "ham", At: at(2 * minute)}, event{ID: "end", At: at(3 * hour)},
+						event{ID: "later", At: at(3*hour + minute)})
+					w.Wait(2 * minute)
+					w.expect("jam=02T00:00:00 1", "tea=02T00:00:00 1", "ham=02T00:00:00 1")
+					if got := len(w.Read("other")); got != 1 {
+						w.T.Errorf("the live stream has %d results, want 1", got)
+					}
+				})
+			})
+		}
+	}
+}
+
+// The stream makes a delete or a timer due, whose time is between the rows and the timestamp of the
+// tombstone. The script without a tombstone shows what that does to the window.
+func TestTombstoneChangesNoWindowBehindATimerOrATTL(t *testing.T) {
+	ticks := func(t rowTable) stream {
+		return changes(t).Process("tick", func() dayTicker { return dayTicker{} }).Stream
+	}
+	for name, c := range map[string]struct {
+		hourly job
+		want   []string
+	}{
+		"TTL":   {countBesideAStream(store.TTL(day), changes), nil}, // the window waits for the table
+		"timer": {countBesideAStream(few, ticks), []string{"tea=02T00:00:00 1"}},
+	} {
+		for _, script := range []string{"order", "tombstone order", "tombstone restart order"} {
+			t.Run(name+"/"+script, func(t *testing.T) {
+				inWorld(t, 1, func(w *world) {
+					at := func(d time.Duration) time.Time { return w.at(d - 30*day) }
+					app := w.start(kolk.Config{}, c.hourly)
+					w.send(rows, event{ID: "tea", At: at(minute)})
+					w.Wait(minute)
+					for step := range strings.FieldsSeq(script) {
+						switch step {
+						case "tombstone":
+							w.produce(tombstone(rows, "jam"))
+						case "order":
+							w.send(in, event{ID: "order", At: at(36 * hour)})
+						case "restart":
+							w.OK(app.Stop())
+							w.start(kolk.Config{}, c.hourly)
+						}
+						w.Wait(15 * second)
+					}
+					w.Wait(2 * minute)
+					w.expect(c.want...)
+				})
+			})
+		}
+	}
+}
+
+// dayTicker passes its records on, and sends one more each day at midnight.
+type dayTicker struct{}
+
+func (dayTicker) Init(ctx *processor.Context[string, event]) error {
+	ctx.Every(day, processor.StreamTime, func(now time.Time) error {
+		if now.Equal(now.Truncate(day)) {
+			ctx.Forward(processor.Record[string, event]{Key: "tick", Time: now})
+		}
+		return nil
+	})
+	return nil
+}
+
+func (dayTicker) Process(ctx *processor.Context[string, event], r processor.Record[string, event]) error {
+	ctx.Forward(r)
+	return nil
 }
 
 func TestInOrderReleasesAnImportedTombstoneAndGoesOnSorting(t *testing.T) {
@@ -274,24 +347,32 @@ func TestInOrderReleasesAnImportedTombstoneAndGoesOnSorting(t *testing.T) {
 
 // The due dates are between the rows and the timestamp of the tombstone.
 func TestChosenTimesCloseWindowsAfterAnImportedTombstone(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		at := func(d time.Duration) time.Time { return w.at(d - 30*day) }
-		w.start(kolk.Config{}, strict(func(b *topology.Builder) {
-			due := changes(b.Table("prices", rows.InLogOrder(), few)).
-				MapRecord(func(r processor.Record[string, event]) processor.Record[string, event] {
-					if r.Time.Before(w.began) {
-						r.Time = r.Time.Add(day)
-					}
-					return r
-				})
-			finals(due.GroupByKey().Windowed(window.Tumbling(hour).Grace(0)).Count("n"))
-		}))
-		w.send(rows, event{ID: "jam", At: at(0)})
-		w.produce(tombstone(rows, "jam"))
-		w.send(rows, event{ID: "tea", At: at(hour)}, event{ID: "ham", At: at(3 * hour)})
-		w.Wait(minute)
-		w.expect("jam=03T00:00:00 1", "tea=03T01:00:00 1")
-	})
+	dueDates := func(t rowTable) stream {
+		return changes(t).MapRecord(func(r processor.Record[string, event]) processor.Record[string, event] {
+			if time.Since(r.Time) > day {
+				r.Time = r.Time.Add(day)
+			}
+			return r
+		})
+	}
+	for name, hourly := range map[string]job{
+		"alone":           countHeld(rows.InLogOrder(), dueDates, false),
+		"beside a stream": countBesideAStream(few, dueDates),
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				at := func(d time.Duration) time.Time { return w.at(d - 30*day) }
+				w.send(in, event{ID: "today"})
+				w.start(kolk.Config{}, hourly)
+				w.Wait(20 * second)
+				w.send(rows, event{ID: "jam", At: at(0)})
+				w.produce(tombstone(rows, "jam"))
+				w.send(rows, event{ID: "tea", At: at(hour)}, event{ID: "ham", At: at(3 * hour)})
+				w.Wait(minute)
+				w.expect("jam=03T00:00:00 1", "tea=03T01:00:00 1")
+			})
+		})
+	}
 }
 
 // slowly makes a call that is still in flight when the test stops the instance.
