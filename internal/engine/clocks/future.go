@@ -28,13 +28,14 @@ type sourceTimes struct {
 	isOrdered bool // see progress.Plan.IsOrdered
 	advances  advances
 	otherTime int64 // the largest time taken with input.EventTime.HasOtherClock; else -1
+	estimate  int64 // the largest of takeEstimate that is a place; else -1; not committed
 }
 
 func (src *sources) open(h *host) {
 	*src = sources{host: h, trust: newTrust(h.sub, h.env.App)}
 	for _, in := range src.sub.Inputs {
-		src.inputs = append(src.inputs,
-			sourceTimes{isOrdered: src.env.Plan.IsOrdered(in), advances: src.newAdvances(in), otherTime: -1})
+		src.inputs = append(src.inputs, sourceTimes{isOrdered: src.env.Plan.IsOrdered(in),
+			advances: src.newAdvances(in), otherTime: -1, estimate: -1})
 	}
 }
 

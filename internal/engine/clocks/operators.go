@@ -96,8 +96,8 @@ func (op *Operators) NoteForward(n *graph.Node, at int64) {
 	if op.agenda.inTimer.IsOnWall() { // the record's time is the wall clock, which is later than most events
 		isEarlier = isEarlier && at < op.agenda.timeAt(n)
 	}
-	if isEarlier {
-		op.NoteTime(n, at)
+	if isEarlier && op.isOrdered {
+		op.places.noteSetBack()
 	}
 	isWatched := len(op.limits.sinks) > 0 || op.hasPlannedLimits
 	op.agenda.noteForward(n, at, isEarlier, isWatched)

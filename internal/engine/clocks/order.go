@@ -98,8 +98,9 @@ func (pl *places) sortedStamp(at, notBefore int64) order.Stamp {
 	default:
 		s = pl.stamper.OfClock(at, reached)
 	}
-	// Without the flag, the reader's clocks would go there.
-	if pl.agenda.isTimeOfTombstone(pl.current.Node(), at) {
+	// Without the flag, the reader's clocks would go there. With it, the deletes of a TTL would not
+	// move them (TestTombstoneChangesNoWindowBehindATimerOrATTL).
+	if pl.agenda.isTimeOfTombstone(pl.current.Node(), at) && !pl.agenda.isTimeOfExpiry(at) {
 		if s.IsWatermark() && pl.current.Rec().Input >= 0 { // its timers still go to the place
 			s.Flags |= order.Plausible
 		}

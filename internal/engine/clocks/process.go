@@ -112,7 +112,7 @@ func (cs *Clocks) Take(input int) {
 	cs.agenda.noteOldest(time.At)
 	cs.agenda.take(cs.sources.headTime(input))
 	if time.HasOtherClock && cs.isOrdered {
-		cs.agenda.limitOperators(cs.sources.estimateOfHead(input))
+		cs.agenda.limitOperators(cs.sources.takeEstimate(input))
 	}
 }
 

@@ -1,6 +1,8 @@
 package clocks
 
 import (
+	"slices"
+
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/order"
@@ -9,15 +11,24 @@ import (
 
 // With ordering, the Kafka timestamp of a tombstone under TimedBy is part of its partition's time,
 // because a restore goes by that. But it moves no clock and raises no limit: in an import, it would
-// empty all stores with a TTL, and close all windows.
+// empty all stores with a TTL, and close all windows. upstream.go tells that timestamp from other
+// times once the step of the tombstone is over.
 
-// estimateOfHead returns how far such a tombstone moves the clocks of operators.
-func (src *sources) estimateOfHead(input int) int64 {
+// takeEstimate returns how far such a tombstone at the head of an input moves the clocks of
+// operators, and keeps that for estimatedTime.
+func (src *sources) takeEstimate(input int) int64 {
 	at := max(src.partitionTime(input), 0) // a clock without a time counts as holding nothing
 	if s := src.queues.HeadStamp(input); s.LeadsTimers() {
-		return max(at, s.Time)
+		at = max(at, s.Time)
+		src.inputs[input].estimate = max(src.inputs[input].estimate, s.Time)
 	}
 	return at
+}
+
+// estimatedTime is partitionTime with the estimates of tombstones. Without them, an ordinary delete
+// of a quiet table would count as imported (TestHeldTombstoneOfALiveTableClosesAWindow).
+func (src *sources) estimatedTime(input int) int64 {
+	return max(src.partitionTime(input), src.inputs[input].estimate)
 }
 
 // headTime returns the time to which the decoded head of an input moves the clocks of the task.
@@ -81,23 +92,29 @@ func (o *Clock) PlaceOfTombstone(at int64) (place int64, isImported bool) {
 }
 
 // isTimeOfTombstone reports whether the time of a record at a node can only follow from the
-// timestamp of a tombstone: the task has read one that late, and all else upstream of the node is
-// well behind. Such a time outlives the step of its tombstone in an operator that holds records, in
-// a call and in an aggregate. One that is less far ahead is believed, like that of a producer with
-// a fast clock.
+// timestamp of a tombstone: the task has read one that is no older, and all else upstream of the
+// node is well behind. Such a time outlives the step of its tombstone in an operator that holds
+// records, in a call and in an aggregate. One that is less far ahead is believed, like that of a
+// producer with a fast clock.
 func (ag *agenda) isTimeOfTombstone(n *graph.Node, at int64) bool {
 	return ag.sources.hasImportedTombstone(at) && ag.isAheadOfUpstream(n, at)
 }
 
 // hasImportedTombstone reports whether an input has had a tombstone with a timestamp of at least
-// some time, and its rows are well behind that time.
+// some time, and its rows and estimates are well behind that time.
 func (src *sources) hasImportedTombstone(at int64) bool {
 	for i := range src.inputs {
 		// A rollback takes the partition's time back, but not otherTime.
 		isRead := at <= src.inputs[i].otherTime && at <= src.queues.PartitionTime(i)
-		if isRead && src.partitionTime(i) < span.Sub(at, order.ClockSkew) {
+		if isRead && src.estimatedTime(i) < span.Sub(at, order.ClockSkew) {
 			return true
 		}
 	}
 	return false
+}
+
+// isTimeOfExpiry reports whether a time is that of a delete which the clock of a TTL has made due.
+func (ag *agenda) isTimeOfExpiry(at int64) bool {
+	isAt := func(c *taskClock) bool { return c != nil && c.Now() == at }
+	return ag.current.Rec().Input < 0 && slices.ContainsFunc(ag.storeClocks, isAt)
 }

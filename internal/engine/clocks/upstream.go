@@ -8,9 +8,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
-// This file answers how late the records at one node can be, without the timestamps of tombstones.
-// Only what is upstream of the node counts: a live stream in another branch is at today throughout
-// an import (TestHeldTombstoneMakesNoRowLateBesideALiveStream).
+// This file answers which event times can reach a node, without the timestamps of tombstones. Only
+// what is upstream of the node counts: a live stream in another branch is at today throughout an
+// import (TestHeldTombstoneMakesNoRowLateBesideALiveStream).
 
 // upstreams knows what is upstream of each node of a task.
 type upstreams struct {
@@ -55,7 +55,7 @@ func (all *upstreams) hasChosen(nodes []*graph.Node, at int64) bool {
 // inputs, the user code and the clocks upstream of a node, which includes the node.
 func (ag *agenda) isAheadOfUpstream(n *graph.Node, at int64) bool {
 	u, near := ag.upstreams.of(n), span.Sub(at, order.ClockSkew)
-	isRead := slices.ContainsFunc(u.inputs, func(i int) bool { return ag.sources.partitionTime(i) >= near })
+	isRead := slices.ContainsFunc(u.inputs, func(i int) bool { return ag.sources.estimatedTime(i) >= near })
 	if isRead || ag.upstreams.hasChosen(u.nodes, near) {
 		return false
 	}
@@ -72,7 +72,8 @@ func (ag *agenda) isAheadOfUpstream(n *graph.Node, at int64) bool {
 
 // noteChosen takes a time that user code at a node gives to the present record. It ignores one that
 // may follow from the timestamp of a tombstone, and one that is later than all records of the task.
-// Either would make the clocks believe that timestamp.
+// Either would make the clocks believe that timestamp. The record of a timer counts in any case, as
+// far as the clock of its processor has come.
 func (ag *agenda) noteChosen(n *graph.Node, at int64) {
 	if !ag.isOrdered {
 		return

@@ -49,7 +49,7 @@ type order struct {
 	// hasRaced is set if the records have passed a sorting topic that several tasks write. It has a
 	// watermark like any other topic, but its reader takes the records in the order of time.
 	hasRaced bool
-	// hasHeldTombstones is set if a call may send the result for an imported tombstone when the task
+	// hasHeldTombstones is set if a call may send the result for an imported tombstone when its input
 	// has come as far as its Kafka timestamp. A clock without a limit would believe that time, and
 	// close the windows of the import (TestHeldTombstoneClosesNoWindowWhenTheImportEnds).
 	hasHeldTombstones bool

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -232,6 +233,7 @@ func TestHeldTombstoneMakesNoRowLateBesideALiveStream(t *testing.T) {
 	all["processor and call"] = func(t rowTable) stream {
 		return slowly(changes(t).ProcessValues("pass", func() relay { return relay{} }).Stream)
 	}
+	all["call and topic"] = func(t rowTable) stream { return slowly(changes(t)).Repartition("moved") }
 	for name, hold := range all {
 		for _, restarts := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s/restart=%t", name, restarts), func(t *testing.T) {
@@ -263,18 +265,40 @@ func TestHeldTombstoneMakesNoRowLateBesideALiveStream(t *testing.T) {
 	}
 }
 
+// The table's producer is punctual, so the timestamp of its tombstone is the time of the delete.
+func TestHeldTombstoneOfALiveTableClosesAWindow(t *testing.T) {
+	for name, hold := range map[string]func(rowTable) stream{
+		"nothing": changes, "call": holders["call"], "OnCommit": holders["OnCommit"],
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				w.start(kolk.Config{}, countBesideAStream(few, hold))
+				w.until(58 * minute)
+				w.send(rows, event{ID: "tea"})
+				w.until(65 * minute)
+				w.produce(tombstone(rows, "tea"))
+				w.send(in, event{ID: "order"})
+				w.Wait(2 * minute)
+				w.expect("tea=01T00:00:00 1")
+			})
+		})
+	}
+}
+
 // The stream makes a delete or a timer due, whose time is between the rows and the timestamp of the
 // tombstone. The script without a tombstone shows what that does to the window.
 func TestTombstoneChangesNoWindowBehindATimerOrATTL(t *testing.T) {
 	ticks := func(t rowTable) stream {
 		return changes(t).Process("tick", func() dayTicker { return dayTicker{} }).Stream
 	}
+	moved := func(t rowTable) stream { return changes(t).Repartition("moved") }
 	for name, c := range map[string]struct {
 		hourly job
 		want   []string
 	}{
-		"TTL":   {countBesideAStream(store.TTL(day), changes), nil}, // the window waits for the table
-		"timer": {countBesideAStream(few, ticks), []string{"tea=02T00:00:00 1"}},
+		"TTL":             {countBesideAStream(store.TTL(day), changes), nil}, // the window waits for the table
+		"TTL and a topic": {countBesideAStream(store.TTL(day), moved), []string{"tea=02T00:00:00 1"}},
+		"timer":           {countBesideAStream(few, ticks), []string{"tea=02T00:00:00 1"}},
 	} {
 		for _, script := range []string{"order", "tombstone order", "tombstone restart order"} {
 			t.Run(name+"/"+script, func(t *testing.T) {
@@ -297,6 +321,11 @@ func TestTombstoneChangesNoWindowBehindATimerOrATTL(t *testing.T) {
 					}
 					w.Wait(2 * minute)
 					w.expect(c.want...)
+					w.send(rows, event{ID: "ham", At: at(37 * hour)})
+					w.Wait(minute)
+					if got := w.lines(); !slices.Contains(got, "tea=02T00:00:00 1") {
+						w.T.Errorf("after the next row, the results %q lack the first window", got)
+					}
 				})
 			})
 		}
