@@ -190,7 +190,6 @@ func (t *turn) trickle(length time.Duration, isTimed bool) (n int) {
 			t.send(t.live, due)
 		}
 	}
-	t.await()
 	return n
 }
 

@@ -63,7 +63,10 @@ func (o Options) brokerWarmUp() (p plan, isNeeded bool) {
 	if o.has("tasks") {
 		n = o.Tasks / 2
 	}
-	trickle := func(t *turn) { t.trickle(9*t.WarmUp, false) }
+	trickle := func(t *turn) {
+		t.trickle(9*t.WarmUp, false)
+		t.await()
+	}
 	return tasksPlan("warm-up", n, trickle), o.has("latency") || o.has("tasks")
 }
 

@@ -171,8 +171,15 @@ func (t *turn) start(f Figures) {
 	}
 }
 
-// measure notes what work costs. work may add figures, such as its number of records.
+// measure notes the cost of work.
 func (t *turn) measure(name string, work func(Figures)) Figures {
+	f := t.cost(name, work)
+	t.note(name, f)
+	return f
+}
+
+// cost returns what work costs. work may add figures, such as its number of records.
+func (t *turn) cost(name string, work func(Figures)) Figures {
 	if len(t.samples) > 0 {
 		t.cutProfile("")
 	}
@@ -195,7 +202,6 @@ func (t *turn) measure(name string, work func(Figures)) Figures {
 		f[cpu], f[readMiB], f[writtenMiB] = spent.CPU, float64(read-read0)/(1<<20), float64(written-written0)/(1<<20)
 	}
 	t.cutProfile(name)
-	t.note(name, f)
 	return f
 }
 
@@ -288,12 +294,14 @@ func (t *turn) backlog(name string) {
 	}
 }
 
-// latency measures a trickle of records.
+// latency measures a trickle of records. The cost is that of a steady flow, with results under way
+// at both ends. If the wait for the last ones counted, a slower product would have a smaller share
+// of the CPU.
 func (t *turn) latency(name string) {
 	t.settle()
 	t.trickle(t.WarmUp, false)
-	t.measure(name, func(f Figures) {
-		f[records] = float64(t.trickle(t.Time, true))
-		f[p50], f[p99] = t.ledger.percentile(50), t.ledger.percentile(99)
-	})
+	f := t.cost(name, func(f Figures) { f[records] = float64(t.trickle(t.Time, true)) })
+	t.await()
+	f[p50], f[p99] = t.ledger.percentile(50), t.ledger.percentile(99)
+	t.note(name, f)
 }
