@@ -83,7 +83,7 @@ func run(ctx context.Context, o options) error {
 
 // on runs something on so many brokers.
 func on(ctx context.Context, dir string, do func(*bench) error) error {
-	c, err := kafka.LaunchOrConnect(ctx, kafka.Config{Heap: "768m", QuickStart: true})
+	c, err := kafka.LaunchOrConnect(ctx, kafka.Config{}) // the broker of benchpage
 	if err != nil {
 		return err
 	}
