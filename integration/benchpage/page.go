@@ -332,11 +332,12 @@ func unitOf(measure string) string {
 	return unit
 }
 
-// Most returns the highest value of a measure in the cases with a prefix.
-func (p *page) Most(prefix, measure string) string {
+// Most returns the highest value of a measure in the cases with one of some prefixes.
+func (p *page) Most(measure string, prefixes ...string) string {
 	var most float64
 	for k, v := range p.figures {
-		if strings.HasPrefix(k, prefix) && strings.Contains(k, key("", measure, "")) {
+		hasPrefix := func(prefix string) bool { return strings.HasPrefix(k, prefix) }
+		if slices.ContainsFunc(prefixes, hasPrefix) && strings.Contains(k, key("", measure, "")) {
 			most = max(most, slices.Max(v))
 		}
 	}
