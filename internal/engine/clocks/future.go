@@ -28,7 +28,7 @@ type sourceTimes struct {
 	isOrdered bool // see progress.Plan.IsOrdered
 	advances  advances
 	otherTime int64 // the largest time taken with input.EventTime.HasOtherClock; else -1
-	estimate  int64 // the largest of takeEstimate that is a place; else -1; not committed
+	estimate  int64 // the largest of takeEstimate that is a place; else -1
 }
 
 func (src *sources) open(h *host) {

@@ -71,6 +71,7 @@ var table = []spec{
 	{"nudged", mark, mayGo, kept, markField(func(m *Marks) *Number { return &m.Nudged })},
 	{"advanced", mark, mayGo, kept, markField(func(m *Marks) *Number { return &m.Advanced })},
 	{"trusted", mark, mayGo, kept, markField(func(m *Marks) *Number { return &m.Trusted })},
+	{"deleted", mark, mayGo, kept, markField(func(m *Marks) *Number { return &m.Deleted })},
 	{"end:input", mark, mayGo, kept, markField(func(m *Marks) *Number { return &m.End.Input })},
 	{"end:goal", mark, mayGo, kept, markField(func(m *Marks) *Number { return &m.End.Goal })},
 	{"end:depth", mark, mayGo, kept, markField(func(m *Marks) *Number { return &m.End.Depth })},

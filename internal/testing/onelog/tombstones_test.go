@@ -270,16 +270,52 @@ func TestHeldTombstoneOfALiveTableClosesAWindow(t *testing.T) {
 	for name, hold := range map[string]func(rowTable) stream{
 		"nothing": changes, "call": holders["call"], "OnCommit": holders["OnCommit"],
 	} {
+		for _, restarts := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s/restart=%t", name, restarts), func(t *testing.T) {
+				hourly := countBesideAStream(few, hold)
+				inWorld(t, 1, func(w *world) {
+					w.until(58 * minute)
+					app := w.start(kolk.Config{}, hourly)
+					w.send(rows, event{ID: "tea"})
+					w.until(61 * minute)
+					w.produce(tombstone(rows, "tea"))
+					w.send(in, event{ID: "order"})
+					w.Wait(15 * second)
+					if restarts {
+						w.OK(app.Stop())
+						w.start(kolk.Config{}, hourly)
+					}
+					w.Wait(2 * minute)
+					w.expect("tea=01T00:00:00 1")
+				})
+			})
+		}
+	}
+}
+
+// A row of the live table takes the clock of the join to today.
+func TestTombstoneClosesNoWindowBehindAJoinWithALiveTable(t *testing.T) {
+	for name, hold := range map[string]func(stream) stream{"nothing": func(s stream) stream { return s }, "call": slowly} {
+		hourly := strict(func(b *topology.Builder) {
+			first := func(e, _ event) event { return e }
+			countHourly(hold(changes(table(b)).JoinTableWithin("joined", b.Table("live", in, few), minute, first)))
+		})
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, 1, func(w *world) {
-				w.start(kolk.Config{}, countBesideAStream(few, hold))
-				w.until(58 * minute)
-				w.send(rows, event{ID: "tea"})
-				w.until(65 * minute)
-				w.produce(tombstone(rows, "tea"))
-				w.send(in, event{ID: "order"})
+				at := func(d time.Duration) time.Time { return w.at(d - 30*day) }
+				for _, id := range []string{"jam", "ham", "end"} {
+					w.send(in, event{ID: id, At: at(-day)})
+				}
+				w.send(rows, event{ID: "jam", At: at(0)})
+				w.start(kolk.Config{}, hourly)
+				w.Wait(minute)
+				w.send(in, event{ID: "today"})
+				w.produce(tombstone(rows, "jam"))
+				w.Wait(3 * minute)
+				w.expect()
+				w.send(rows, event{ID: "ham", At: at(2 * minute)}, event{ID: "end", At: at(3 * hour)})
 				w.Wait(2 * minute)
-				w.expect("tea=01T00:00:00 1")
+				w.expect("jam=02T00:00:00 1", "ham=02T00:00:00 1")
 			})
 		})
 	}
