@@ -81,7 +81,7 @@ func run(ctx context.Context, o options) error {
 	})
 }
 
-// on runs something on so many brokers.
+// on runs something on a broker.
 func on(ctx context.Context, dir string, do func(*bench) error) error {
 	c, err := kafka.LaunchOrConnect(ctx, kafka.Config{}) // the broker of benchpage
 	if err != nil {

@@ -28,14 +28,13 @@ type sourceTimes struct {
 	isOrdered bool // see progress.Plan.IsOrdered
 	advances  advances
 	otherTime int64 // the largest time taken with input.EventTime.HasOtherClock; else -1
-	estimate  int64 // the largest of takeEstimate that is a place; else -1
 }
 
 func (src *sources) open(h *host) {
 	*src = sources{host: h, trust: newTrust(h.sub, h.env.App)}
 	for _, in := range src.sub.Inputs {
-		src.inputs = append(src.inputs, sourceTimes{isOrdered: src.env.Plan.IsOrdered(in),
-			advances: src.newAdvances(in), otherTime: -1, estimate: -1})
+		src.inputs = append(src.inputs,
+			sourceTimes{isOrdered: src.env.Plan.IsOrdered(in), advances: src.newAdvances(in), otherTime: -1})
 	}
 }
 
@@ -55,11 +54,13 @@ type trust struct {
 	present []int64  // by input: the largest time taken since that was not of the future; else -1
 	sent    int64    // the largest time sent to topics
 	topics  []string // the outputs whose readers go by this task's event time
+
+	estimate []int64 // by input: the latest place of a tombstone that may move clocks; else -1
 }
 
 func newTrust(sub *graph.Sub, app string) trust {
 	none := slices.Repeat([]int64{-1}, len(sub.Inputs))
-	x := trust{started: none, present: slices.Clone(none), sent: -1}
+	x := trust{started: none, present: slices.Clone(none), estimate: slices.Clone(none), sent: -1}
 	for _, out := range sub.Outputs {
 		if out.Repartition || out.Linked {
 			x.topics = append(x.topics, out.Full(app))
@@ -69,7 +70,7 @@ func newTrust(sub *graph.Sub, app string) trust {
 }
 
 func (x trust) clone() trust {
-	x.present = slices.Clone(x.present)
+	x.present, x.estimate = slices.Clone(x.present), slices.Clone(x.estimate)
 	return x
 }
 

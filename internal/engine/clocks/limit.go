@@ -299,10 +299,14 @@ func (lim *limits) passNudgesOn(g *gate) {
 }
 
 // presentTime is trustedTime for a clock of the task itself, for which a time also counts once it
-// has taken it. The timestamp of a tombstone does not: another input may have taken a clock there
-// (TestTombstoneClosesNoWindowBehindAJoinWithALiveTable).
+// has taken it. The timestamp of an imported tombstone does not: another input may have taken a
+// clock there (TestTombstoneClosesNoWindowBehindAJoinWithALiveTable).
 func (lim *limits) presentTime(g *gate, input int) int64 {
-	return min(max(lim.sources.trustedTime(input), g.taken()), lim.sources.estimatedTime(input))
+	at := min(max(lim.sources.trustedTime(input), g.taken()), lim.queues.PartitionTime(input))
+	if lim.sources.isImported(input, at) {
+		return lim.sources.estimatedTime(input)
+	}
+	return at
 }
 
 // taken returns the largest event time that has reached the gate's clock, or an operator upstream

@@ -58,8 +58,8 @@ func (src *sources) writeSourceMarks(input int, x *meta.Marks) {
 	if at := src.queues.PartitionTime(input); trusted < at && at <= q.otherTime {
 		// A tombstone has set the partition's time, which the next owner must not trust.
 		x.Trusted = meta.Some(trusted)
-		if q.estimate > trusted {
-			x.Deleted = meta.Some(q.estimate)
+		if estimate := src.trust.estimate[input]; estimate > trusted {
+			x.Deleted = meta.Some(estimate)
 		}
 	}
 }
@@ -71,6 +71,6 @@ func (src *sources) readSourceMarks(input int, m *meta.Meta) {
 		q.advances.wall = m.Marked().Advanced.Or(-1)
 	}
 	if m.Marked().Trusted.IsSet {
-		q.otherTime, q.estimate = m.PartitionTime, m.Marked().Deleted.Or(-1)
+		q.otherTime, src.trust.estimate[input] = m.PartitionTime, m.Marked().Deleted.Or(-1)
 	}
 }

@@ -20,7 +20,7 @@ func (src *sources) takeEstimate(input int) int64 {
 	at := max(src.partitionTime(input), 0) // a clock without a time counts as holding nothing
 	if s := src.queues.HeadStamp(input); s.LeadsTimers() {
 		at = max(at, s.Time)
-		src.inputs[input].estimate = max(src.inputs[input].estimate, s.Time)
+		src.trust.estimate[input] = max(src.trust.estimate[input], s.Time)
 	}
 	return at
 }
@@ -28,7 +28,7 @@ func (src *sources) takeEstimate(input int) int64 {
 // estimatedTime is partitionTime with the estimates of tombstones. Without them, an ordinary delete
 // of a quiet table would count as imported (TestHeldTombstoneOfALiveTableClosesAWindow).
 func (src *sources) estimatedTime(input int) int64 {
-	return max(src.partitionTime(input), src.inputs[input].estimate)
+	return max(src.partitionTime(input), src.trust.estimate[input])
 }
 
 // headTime returns the time to which the decoded head of an input moves the clocks of the task.
@@ -100,13 +100,18 @@ func (ag *agenda) isTimeOfTombstone(n *graph.Node, at int64) bool {
 	return ag.sources.hasImportedTombstone(at) && ag.isAheadOfUpstream(n, at)
 }
 
-// hasImportedTombstone reports whether an input has had a tombstone with a timestamp of at least
-// some time, and its rows and estimates are well behind that time.
+// isImported reports whether an input has had a tombstone with a timestamp of at least some time,
+// and its rows and estimates are well behind that time.
+func (src *sources) isImported(input int, at int64) bool {
+	// A rollback takes the partition's time back, but not otherTime.
+	isRead := at <= src.inputs[input].otherTime && at <= src.queues.PartitionTime(input)
+	return isRead && src.estimatedTime(input) < span.Sub(at, order.ClockSkew)
+}
+
+// hasImportedTombstone reports whether isImported holds for any input.
 func (src *sources) hasImportedTombstone(at int64) bool {
 	for i := range src.inputs {
-		// A rollback takes the partition's time back, but not otherTime.
-		isRead := at <= src.inputs[i].otherTime && at <= src.queues.PartitionTime(i)
-		if isRead && src.estimatedTime(i) < span.Sub(at, order.ClockSkew) {
+		if src.isImported(i, at) {
 			return true
 		}
 	}

@@ -233,6 +233,7 @@ func TestHeldTombstoneMakesNoRowLateBesideALiveStream(t *testing.T) {
 	all["processor and call"] = func(t rowTable) stream {
 		return slowly(changes(t).ProcessValues("pass", func() relay { return relay{} }).Stream)
 	}
+	all["OnCommit and topic"] = func(t rowTable) stream { return changes(t.OnCommit()).Repartition("moved") }
 	all["call and topic"] = func(t rowTable) stream { return slowly(changes(t)).Repartition("moved") }
 	for name, hold := range all {
 		for _, restarts := range []bool{false, true} {
@@ -290,6 +291,22 @@ func TestHeldTombstoneOfALiveTableClosesAWindow(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+// The estimate of the tombstone is before its timestamp, by the delay of the row.
+func TestInOrderReleasesAHeldTombstoneOfALiveTable(t *testing.T) {
+	for _, delay := range []time.Duration{100 * ms, 3 * second} {
+		inWorld(t, 1, func(w *world) {
+			w.start(kolk.Config{}, strict(func(b *topology.Builder) {
+				numbers(slowly(changes(table(b))).InOrder("sorted", second))
+			}))
+			w.send(rows, event{ID: "tea", At: time.Now().Add(-delay)})
+			w.Wait(40 * second)
+			w.produce(tombstone(rows, "tea"))
+			w.Wait(2 * minute)
+			w.expect("tea=0", "tea=0")
+		})
 	}
 }
 
