@@ -30,6 +30,9 @@ func (t *task) recordReports() {
 	p.report("  %v %v", t.Drops().Dropped(), t.Drops().AllMisses())
 	t.recordLosses()
 	for _, s := range t.NodeStats() {
+		if len(s.Node.Parents) > 0 && !t.Drops().Node(s.Node).Stats().IsCounted && s.Dropped == nil {
+			continue // it is listed only for its working time, which may be too short to measure
+		}
 		p.report("  node %s %d %v %d %d", s.Node.Name, s.Records, s.Dropped, s.DeadLetters, s.Clock.UnixMilli())
 	}
 	for _, i := range t.Started {
