@@ -302,11 +302,11 @@ func (lim *limits) passNudgesOn(g *gate) {
 // has taken it. The timestamp of an imported tombstone does not: another input may have taken a
 // clock there (TestTombstoneClosesNoWindowBehindAJoinWithALiveTable).
 func (lim *limits) presentTime(g *gate, input int) int64 {
-	at := min(max(lim.sources.trustedTime(input), g.taken()), lim.queues.PartitionTime(input))
-	if lim.sources.isImported(input, at) {
-		return lim.sources.estimatedTime(input)
+	read := lim.queues.PartitionTime(input)
+	if lim.sources.isImported(input, read) {
+		read = lim.sources.estimatedTime(input)
 	}
-	return at
+	return min(max(lim.sources.trustedTime(input), g.taken()), read)
 }
 
 // taken returns the largest event time that has reached the gate's clock, or an operator upstream

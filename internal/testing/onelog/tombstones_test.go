@@ -310,29 +310,33 @@ func TestInOrderReleasesAHeldTombstoneOfALiveTable(t *testing.T) {
 	}
 }
 
-// A row of the live table takes the clock of the join to today.
+// A row of the other table takes the clock of the join past the end of the window.
 func TestTombstoneClosesNoWindowBehindAJoinWithALiveTable(t *testing.T) {
-	for name, hold := range map[string]func(stream) stream{"nothing": func(s stream) stream { return s }, "call": slowly} {
+	atOnce := func(s stream) stream { return s }
+	for name, c := range map[string]struct {
+		hold  func(stream) stream
+		ahead time.Duration // of the other table
+	}{"today": {atOnce, 30 * day}, "today and a call": {slowly, 30 * day}, "within a minute": {atOnce, 50 * second}} {
 		hourly := strict(func(b *topology.Builder) {
 			first := func(e, _ event) event { return e }
-			countHourly(hold(changes(table(b)).JoinTableWithin("joined", b.Table("live", in, few), minute, first)))
+			countHourly(c.hold(changes(table(b)).JoinTableWithin("joined", b.Table("live", in, few), minute, first)))
 		})
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, 1, func(w *world) {
-				at := func(d time.Duration) time.Time { return w.at(d - 30*day) }
+				at := func(d time.Duration) time.Time { return w.at(d - 30*day - 30*second) }
 				for _, id := range []string{"jam", "ham", "end"} {
 					w.send(in, event{ID: id, At: at(-day)})
 				}
 				w.send(rows, event{ID: "jam", At: at(0)})
 				w.start(kolk.Config{}, hourly)
 				w.Wait(minute)
-				w.send(in, event{ID: "today"})
+				w.send(in, event{ID: "other", At: at(c.ahead)})
 				w.produce(tombstone(rows, "jam"))
 				w.Wait(3 * minute)
 				w.expect()
-				w.send(rows, event{ID: "ham", At: at(2 * minute)}, event{ID: "end", At: at(3 * hour)})
+				w.send(rows, event{ID: "ham", At: at(10 * second)}, event{ID: "end", At: at(3 * hour)})
 				w.Wait(2 * minute)
-				w.expect("jam=02T00:00:00 1", "ham=02T00:00:00 1")
+				w.expect("jam=01T23:00:00 1", "ham=01T23:00:00 1")
 			})
 		})
 	}
