@@ -225,6 +225,7 @@ func (ag *agenda) noteForward(n *graph.Node, at int64, isEarlier, isWatched bool
 	if c == nil {
 		return
 	}
+	at = ag.withoutTombstone(at) // or a nudge could go there
 	if isEarlier || *c.setBack >= 0 {
 		// A nudge past this time would make the next records of the processor late
 		// (TestNudgeDoesNotPassAProcessorThatSetsTimesBack).

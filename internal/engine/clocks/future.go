@@ -56,11 +56,13 @@ type trust struct {
 	topics  []string // the outputs whose readers go by this task's event time
 
 	estimate []int64 // by input: the latest place of a tombstone that may move clocks; else -1
+	imported []int64 // by input: see noteTombstone; Never if there is none
 }
 
 func newTrust(sub *graph.Sub, app string) trust {
 	none := slices.Repeat([]int64{-1}, len(sub.Inputs))
-	x := trust{started: none, present: slices.Clone(none), estimate: slices.Clone(none), sent: -1}
+	x := trust{started: none, present: slices.Clone(none), estimate: slices.Clone(none), sent: -1,
+		imported: slices.Repeat([]int64{Never}, len(sub.Inputs))}
 	for _, out := range sub.Outputs {
 		if out.Repartition || out.Linked {
 			x.topics = append(x.topics, out.Full(app))
@@ -70,7 +72,7 @@ func newTrust(sub *graph.Sub, app string) trust {
 }
 
 func (x trust) clone() trust {
-	x.present, x.estimate = slices.Clone(x.present), slices.Clone(x.estimate)
+	x.present, x.estimate, x.imported = slices.Clone(x.present), slices.Clone(x.estimate), slices.Clone(x.imported)
 	return x
 }
 
@@ -95,7 +97,7 @@ func (src *sources) noteTaken(input int, at int64, hasOtherClock bool) {
 	if hasOtherClock {
 		// A tombstone under TimedBy has only its Kafka timestamp. Nudges by that time would make
 		// records late (TestTombstoneDoesNotMoveTheTimeOfATopicWithTimedBy).
-		q.otherTime = max(q.otherTime, at)
+		src.noteTombstone(input, at)
 		return
 	}
 	if at > src.trust.present[input] && !src.isFuture(at) {

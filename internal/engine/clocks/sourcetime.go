@@ -61,6 +61,9 @@ func (src *sources) writeSourceMarks(input int, x *meta.Marks) {
 		if estimate := src.trust.estimate[input]; estimate > trusted {
 			x.Deleted = meta.Some(estimate)
 		}
+		if first := src.trust.imported[input]; first < at && src.isImported(input, at) {
+			x.Imported = meta.Some(first)
+		}
 	}
 }
 
@@ -72,5 +75,6 @@ func (src *sources) readSourceMarks(input int, m *meta.Meta) {
 	}
 	if m.Marked().Trusted.IsSet {
 		q.otherTime, src.trust.estimate[input] = m.PartitionTime, m.Marked().Deleted.Or(-1)
+		src.trust.imported[input] = m.Marked().Imported.Or(m.PartitionTime)
 	}
 }

@@ -14,6 +14,16 @@ import (
 // empty all stores with a TTL, and close all windows. upstream.go tells that timestamp from other
 // times once the step of the tombstone is over.
 
+// noteTombstone takes the timestamp of such a tombstone. Those that the rows of the input have yet
+// to reach are between trust.imported and otherTime.
+func (src *sources) noteTombstone(input int, at int64) {
+	q, first := &src.inputs[input], &src.trust.imported[input]
+	if max(src.trustedTime(input), src.trust.estimate[input]) >= span.Sub(q.otherTime, order.ClockSkew) {
+		*first = Never
+	}
+	*first, q.otherTime = min(*first, at), max(q.otherTime, at)
+}
+
 // takeEstimate returns how far such a tombstone at the head of an input moves the clocks of
 // operators, and keeps that for estimatedTime.
 func (src *sources) takeEstimate(input int) int64 {
@@ -116,6 +126,30 @@ func (src *sources) hasImportedTombstone(at int64) bool {
 		}
 	}
 	return false
+}
+
+// mayBeOfTombstone reports whether a time is among the timestamps of an input's imported
+// tombstones. A processor may have stored one of those, and send it with any later record
+// (TestTombstoneThatAProcessorHasStoredMakesNoRowLate).
+func (src *sources) mayBeOfTombstone(at int64) bool {
+	for i := range src.inputs {
+		if at >= span.Sub(src.trust.imported[i], order.ClockSkew) && src.isImported(i, at) {
+			return true
+		}
+	}
+	return false
+}
+
+// withoutTombstone returns a time that a processor sends, unless mayBeOfTombstone holds. The time
+// of the present row then stands in, so that the processor's progress does not stop; or else 0.
+func (ag *agenda) withoutTombstone(at int64) int64 {
+	if !ag.isOrdered || !ag.sources.mayBeOfTombstone(at) {
+		return at
+	}
+	if r := ag.current.Rec(); r.Input >= 0 && !ag.sources.mayBeOfTombstone(r.Time) {
+		return min(at, r.Time)
+	}
+	return 0
 }
 
 // isTimeOfExpiry reports whether a time is that of a delete which the clock of a TTL has made due.

@@ -72,10 +72,10 @@ func (ag *agenda) isAheadOfUpstream(n *graph.Node, at int64) bool {
 
 // noteChosen takes a time that user code at a node gives to the present record. It ignores one that
 // may follow from the timestamp of a tombstone, and one that is later than all records of the task.
-// Either would make the clocks believe that timestamp. The record of a timer counts in any case, as
-// far as the clock of its processor has come.
+// Either would make the clocks believe that timestamp. The record of a timer counts as far as
+// the clock of its processor has come.
 func (ag *agenda) noteChosen(n *graph.Node, at int64) {
-	if !ag.isOrdered {
+	if !ag.isOrdered || n.IsProcessor && ag.sources.mayBeOfTombstone(at) { // only a processor stores times
 		return
 	}
 	if ag.inTimer != 0 && ag.timerOf == n { // TestTombstoneChangesNoWindowBehindATimerOrATTL

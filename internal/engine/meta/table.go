@@ -72,6 +72,7 @@ var table = []spec{
 	{"advanced", mark, mayGo, kept, markField(func(m *Marks) *Number { return &m.Advanced })},
 	{"trusted", mark, mayGo, kept, markField(func(m *Marks) *Number { return &m.Trusted })},
 	{"deleted", mark, mayGo, kept, markField(func(m *Marks) *Number { return &m.Deleted })},
+	{"imported", mark, mayGo, kept, markField(func(m *Marks) *Number { return &m.Imported })},
 	{"end:input", mark, mayGo, kept, markField(func(m *Marks) *Number { return &m.End.Input })},
 	{"end:goal", mark, mayGo, kept, markField(func(m *Marks) *Number { return &m.End.Goal })},
 	{"end:depth", mark, mayGo, kept, markField(func(m *Marks) *Number { return &m.End.Depth })},

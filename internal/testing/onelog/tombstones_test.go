@@ -13,6 +13,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
@@ -266,6 +267,135 @@ func TestHeldTombstoneMakesNoRowLateBesideALiveStream(t *testing.T) {
 	}
 }
 
+// The same in a backlog: the task takes the live record directly after the tombstone.
+func TestHeldTombstoneMakesNoRowLateBesideTheBacklogOfAStream(t *testing.T) {
+	for name, hold := range holders {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				at := func(d time.Duration) time.Time { return w.at(d - 30*day) }
+				w.send(in, event{ID: "today"})
+				w.send(rows, event{ID: "tea", At: at(minute)})
+				w.produce(tombstone(rows, "jam"))
+				w.start(kolk.Config{}, countBesideAStream(store.TTL(90*day), hold))
+				w.Wait(2 * minute)
+				w.expect()
+				w.send(rows, event{ID: "ham", At: at(2 * minute)}, event{ID: "end", At: at(3 * hour)},
+					event{ID: "later", At: at(3*hour + minute)})
+				w.Wait(2 * minute)
+				w.expect("tea=02T00:00:00 1", "ham=02T00:00:00 1")
+			})
+		})
+	}
+}
+
+var (
+	keptRecord = store.NewKeyValue("kept", serde.String(), serde.JSON[event](), few)
+	keptTimes  = store.NewTimers("kept-times", serde.Int64())
+)
+
+// oneBehind stores each record, and sends it with its own time when the next one comes.
+type oneBehind struct{}
+
+func (oneBehind) Process(ctx *processor.Context[string, event], r processor.Record[string, event]) error {
+	if e, found := ctx.Store(keptRecord).Get("last"); found {
+		ctx.Forward(processor.Record[string, event]{Key: e.ID, Time: e.At})
+	}
+	ctx.Store(keptRecord).Put("last", event{ID: r.Key, At: r.Time})
+	return nil
+}
+
+// postponer sends each record with its own time, from a timer.
+type postponer struct {
+	clock  processor.Clock
+	timers *store.Timers[int64]
+}
+
+func (p *postponer) Init(ctx *processor.Context[string, event]) error {
+	p.timers = ctx.Timers(keptTimes, p.clock, func(ms int64, key string, _ time.Time) error {
+		ctx.Forward(processor.Record[string, event]{Key: key, Time: time.UnixMilli(ms)})
+		return nil
+	})
+	return nil
+}
+
+func (p *postponer) Process(ctx *processor.Context[string, event], r processor.Record[string, event]) error {
+	now := slices.MinFunc([]time.Time{r.Time, ctx.StreamTime()}, time.Time.Compare)
+	if p.clock == processor.WallTime {
+		now = time.Now()
+	}
+	p.timers.Set(r.Time.UnixMilli(), r.Key, now.Add(30*second))
+	return nil
+}
+
+// The second tombstone moves the partition's time, while the first is still in the store.
+func TestNextOwnerKnowsTheFirstImportedTombstone(t *testing.T) {
+	hourly := countHeld(rows, func(t rowTable) stream {
+		known := changes(t).Filter(func(key string, _ event) bool { return key != "unknown" })
+		return known.Process("keep", func() oneBehind { return oneBehind{} }, keptRecord).Stream
+	}, false)
+	inWorld(t, 1, func(w *world) {
+		at := func(d time.Duration) time.Time { return w.at(d - 30*day) }
+		app := w.start(kolk.Config{}, hourly)
+		w.send(rows, event{ID: "jam", At: at(0)}, event{ID: "unknown", At: at(0)})
+		w.produce(tombstone(rows, "jam"))
+		w.Wait(3 * minute)
+		w.produce(tombstone(rows, "unknown"))
+		w.Wait(minute)
+		w.OK(app.Stop())
+		w.start(kolk.Config{}, hourly)
+		w.send(rows, event{ID: "tea", At: at(minute)}, event{ID: "end", At: at(3 * hour)},
+			event{ID: "later", At: at(3*hour + minute)})
+		w.Wait(2 * minute)
+		w.expect("jam=02T00:00:00 1", "tea=02T00:00:00 1")
+	})
+}
+
+func TestTombstoneThatAProcessorHasStoredMakesNoRowLate(t *testing.T) {
+	postponed := func(clock processor.Clock) func(rowTable) stream {
+		return func(t rowTable) stream {
+			return changes(t).Process("keep", func() *postponer { return &postponer{clock: clock} }, keptTimes).Stream
+		}
+	}
+	for name, hold := range map[string]func(rowTable) stream{
+		"next record": func(t rowTable) stream {
+			return changes(t).Process("keep", func() oneBehind { return oneBehind{} }, keptRecord).Stream
+		},
+		"wall time":   postponed(processor.WallTime),
+		"stream time": postponed(processor.StreamTime),
+	} {
+		for where, hourly := range map[string]job{
+			"alone":           countHeld(rows, hold, false),
+			"after a restart": countHeld(rows, hold, false),
+			"before a topic":  countHeld(rows, hold, true),
+			"beside a stream": countBesideAStream(few, hold),
+		} {
+			t.Run(name+"/"+where, func(t *testing.T) {
+				inWorld(t, 1, func(w *world) {
+					at := func(d time.Duration) time.Time { return w.at(d - 30*day) }
+					app := w.start(kolk.Config{}, hourly)
+					w.send(rows, event{ID: "jam", At: at(0)}, event{ID: "egg", At: at(minute)})
+					w.Wait(2 * minute)
+					w.produce(tombstone(rows, "jam"))
+					w.Wait(15 * second)
+					if where == "after a restart" {
+						w.OK(app.Stop())
+						w.start(kolk.Config{}, hourly)
+					}
+					w.send(rows, event{ID: "tea", At: at(2 * minute)})
+					w.Wait(2 * minute)
+					w.send(in, event{ID: "today"})
+					w.Wait(2 * minute)
+					w.expect()
+					w.send(rows, event{ID: "ham", At: at(3 * minute)}, event{ID: "end", At: at(3 * hour)},
+						event{ID: "later", At: at(3*hour + minute)})
+					w.Wait(2 * minute)
+					w.expect("jam=02T00:00:00 1", "egg=02T00:00:00 1", "tea=02T00:00:00 1", "ham=02T00:00:00 1")
+				})
+			})
+		}
+	}
+}
+
 // The table's producer is punctual, so the timestamp of its tombstone is the time of the delete.
 func TestHeldTombstoneOfALiveTableClosesAWindow(t *testing.T) {
 	for name, hold := range map[string]func(rowTable) stream{
@@ -459,6 +589,51 @@ func TestChosenTimesCloseWindowsAfterAnImportedTombstone(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The rows are always ten minutes old, so their due dates are among the timestamps of tombstones.
+// A processor may have stored one of those, so its windows wait until the rows have come that far.
+func TestChosenTimesAmongThoseOfTombstonesCloseWindows(t *testing.T) {
+	for name, c := range map[string]func(stream) stream{
+		"MapRecord": func(s stream) stream { return s.MapRecord(withDueDate) },
+		"processor": func(s stream) stream { return s.Process("due", func() dueDater { return dueDater{} }).Stream },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				w.start(kolk.Config{}, strict(func(b *topology.Builder) {
+					teas := c(changes(table(b))).Filter(func(key string, _ event) bool { return key == "tea" })
+					finals(teas.GroupByKey().Windowed(window.Tumbling(10 * minute).Grace(0)).Count("n"))
+				}))
+				for i := range 8 {
+					w.until(time.Duration(1+5*i) * minute)
+					w.produce(tombstone(rows, "jam"))
+					w.send(rows, event{ID: "tea", At: time.Now().Add(-10 * minute)})
+				}
+				w.Wait(minute)
+				if name == "processor" {
+					w.send(rows, event{ID: "tea", At: w.at(31 * minute)})
+					w.Wait(minute)
+				}
+				w.expect("tea=31T23:50:00 1", "tea=01T00:00:00 2", "tea=01T00:10:00 2", "tea=01T00:20:00 2")
+			})
+		})
+	}
+}
+
+func withDueDate(r processor.Record[string, event]) processor.Record[string, event] {
+	if r.Key == "tea" {
+		r.Time = r.Time.Add(5 * minute)
+	} else {
+		r.Time = r.Time.Add(-hour)
+	}
+	return r
+}
+
+type dueDater struct{}
+
+func (dueDater) Process(ctx *processor.Context[string, event], r processor.Record[string, event]) error {
+	ctx.Forward(withDueDate(r))
+	return nil
 }
 
 // slowly makes a call that is still in flight when the test stops the instance.
