@@ -225,7 +225,11 @@ func (ag *agenda) noteForward(n *graph.Node, at int64, isEarlier, isWatched bool
 	if c == nil {
 		return
 	}
-	at = ag.withoutTombstone(at) // or a nudge could go there
+	if ag.followsFromTombstone(n, at) {
+		// It must not raise the ceiling of nudges (TestTombstoneLetsNoNudgePassAProcessor). A time of 0
+		// raises nothing, but still notes that the processor sets times back.
+		at = 0
+	}
 	if isEarlier || *c.setBack >= 0 {
 		// A nudge past this time would make the next records of the processor late
 		// (TestNudgeDoesNotPassAProcessorThatSetsTimesBack).

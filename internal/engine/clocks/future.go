@@ -56,7 +56,7 @@ type trust struct {
 	topics  []string // the outputs whose readers go by this task's event time
 
 	estimate []int64 // by input: the latest place of a tombstone that may move clocks; else -1
-	imported []int64 // by input: see noteTombstone; Never if there is none
+	imported []int64 // by input: see noteTombstone; Never before the first tombstone
 }
 
 func newTrust(sub *graph.Sub, app string) trust {

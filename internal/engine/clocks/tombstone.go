@@ -15,7 +15,8 @@ import (
 // times once the step of the tombstone is over.
 
 // noteTombstone takes the timestamp of such a tombstone. Those that the rows of the input have yet
-// to reach are between trust.imported and otherTime.
+// to reach are between trust.imported and otherTime. That range begins anew once the rows have
+// reached all earlier tombstones.
 func (src *sources) noteTombstone(input int, at int64) {
 	q, first := &src.inputs[input], &src.trust.imported[input]
 	if max(src.trustedTime(input), src.trust.estimate[input]) >= span.Sub(q.otherTime, order.ClockSkew) {
@@ -29,8 +30,10 @@ func (src *sources) noteTombstone(input int, at int64) {
 func (src *sources) takeEstimate(input int) int64 {
 	at := max(src.partitionTime(input), 0) // a clock without a time counts as holding nothing
 	if s := src.queues.HeadStamp(input); s.LeadsTimers() {
-		at = max(at, s.Time)
 		src.trust.estimate[input] = max(src.trust.estimate[input], s.Time)
+		if s.Flags&order.SetBack == 0 { // else the next records may be earlier than this place
+			at = max(at, s.Time)
+		}
 	}
 	return at
 }
@@ -84,6 +87,14 @@ func (ag *agenda) hasRead(at int64) bool {
 // limitOperators says how far the present record may move the clocks of operators.
 func (ag *agenda) limitOperators(most int64) { ag.most = most }
 
+// shiftLimit takes a time that user code gives to the present record. If that is a tombstone's
+// timestamp less some amount, so must its estimate be, or it would make the next rows late.
+func (ag *agenda) shiftLimit(at int64) {
+	if was := ag.current.Rec().Time; ag.most < at && at < was {
+		ag.most = max(ag.most-(was-at), 0)
+	}
+}
+
 // believedTime returns how far a record with an event time moves the clock of an operator.
 func (o *Clock) believedTime(at int64) int64 {
 	ag := o.agenda
@@ -128,10 +139,8 @@ func (src *sources) hasImportedTombstone(at int64) bool {
 	return false
 }
 
-// mayBeOfTombstone reports whether a time is among the timestamps of an input's imported
-// tombstones. A processor may have stored one of those, and send it with any later record
-// (TestTombstoneThatAProcessorHasStoredMakesNoRowLate).
-func (src *sources) mayBeOfTombstone(at int64) bool {
+// isAmongImported reports whether a time is among the timestamps of an input's imported tombstones.
+func (src *sources) isAmongImported(at int64) bool {
 	for i := range src.inputs {
 		if at >= span.Sub(src.trust.imported[i], order.ClockSkew) && src.isImported(i, at) {
 			return true
@@ -140,16 +149,21 @@ func (src *sources) mayBeOfTombstone(at int64) bool {
 	return false
 }
 
-// withoutTombstone returns a time that a processor sends, unless mayBeOfTombstone holds. The time
-// of the present row then stands in, so that the processor's progress does not stop; or else 0.
-func (ag *agenda) withoutTombstone(at int64) int64 {
-	if !ag.isOrdered || !ag.sources.mayBeOfTombstone(at) {
-		return at
+// mayHaveStoredTombstone reports whether a time that a node sends may be the timestamp of an
+// earlier tombstone from one of its stores (TestTombstoneThatAProcessorHasStoredMakesNoRowLate).
+// If the node has really chosen that time, its windows wait until the rows have come that far.
+func (ag *agenda) mayHaveStoredTombstone(n *graph.Node, at int64) bool {
+	if len(n.Stores) == 0 || !ag.sources.isAmongImported(at) {
+		return false
 	}
-	if r := ag.current.Rec(); r.Input >= 0 && !ag.sources.mayBeOfTombstone(r.Time) {
-		return min(at, r.Time)
-	}
-	return 0
+	isTick := ag.inTimer == PeriodicTimers && at == ag.current.Rec().Time
+	return !isTick && ag.isAheadOfUpstream(n, at)
+}
+
+// followsFromTombstone reports whether a time that a processor sends says nothing about its next
+// records, because it may follow from the timestamp of a stored tombstone or of the present one.
+func (ag *agenda) followsFromTombstone(n *graph.Node, at int64) bool {
+	return ag.isOrdered && (ag.mayHaveStoredTombstone(n, at) || ag.isTimeOfTombstone(n, ag.current.Rec().Time))
 }
 
 // isTimeOfExpiry reports whether a time is that of a delete which the clock of a TTL has made due.

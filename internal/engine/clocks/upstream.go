@@ -75,7 +75,7 @@ func (ag *agenda) isAheadOfUpstream(n *graph.Node, at int64) bool {
 // Either would make the clocks believe that timestamp. The record of a timer counts as far as
 // the clock of its processor has come.
 func (ag *agenda) noteChosen(n *graph.Node, at int64) {
-	if !ag.isOrdered || n.IsProcessor && ag.sources.mayBeOfTombstone(at) { // only a processor stores times
+	if !ag.isOrdered || ag.mayHaveStoredTombstone(n, at) {
 		return
 	}
 	if ag.inTimer != 0 && ag.timerOf == n { // TestTombstoneChangesNoWindowBehindATimerOrATTL

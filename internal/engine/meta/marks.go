@@ -30,7 +30,7 @@ type Marks struct {
 	Advanced  Number // the wall clock when the input last had a record that was not old
 	Trusted   Number // the trusted time of the input, if a tombstone has set the partition time
 	Deleted   Number // the estimated time of a tombstone, if that is later than Trusted
-	Imported  Number // the first timestamp of the tombstones that are well ahead of Trusted
+	Imported  Number // the first timestamp of the tombstones since the rows last caught up with them
 	LoadEnd   Number // the first offset of a table that is not loaded first
 	// Lag and LagFrom are not used. Releases up to 0.7.0 have written them.
 	Lag, LagFrom Number

@@ -396,6 +396,115 @@ func TestTombstoneThatAProcessorHasStoredMakesNoRowLate(t *testing.T) {
 	}
 }
 
+// twoBehind is oneBehind with a queue of two records.
+func twoBehind(ctx *processor.Context[string, event], r processor.Record[string, event]) {
+	kept := ctx.Store(keptRecord)
+	if e, found := kept.Get("first"); found {
+		ctx.Forward(processor.Record[string, event]{Key: e.ID, Time: e.At})
+	}
+	if e, found := kept.Get("last"); found {
+		kept.Put("first", e)
+	}
+	kept.Put("last", event{ID: r.Key, At: r.Time})
+}
+
+// each is a processor that calls a function.
+type each func(*processor.Context[string, event], processor.Record[string, event])
+
+func (f each) Process(ctx *processor.Context[string, event], r processor.Record[string, event]) error {
+	f(ctx, r)
+	return nil
+}
+
+func earlierBy(d time.Duration) each {
+	return func(ctx *processor.Context[string, event], r processor.Record[string, event]) {
+		r.Time = r.Time.Add(-d)
+		ctx.Forward(r)
+	}
+}
+
+type hourEarlier struct{}
+
+func (hourEarlier) Process(ctx *processor.FixedKeyContext[string, event],
+	r processor.FixedKeyRecord[string, event]) error {
+	r.Time = r.Time.Add(-hour)
+	ctx.Forward(r)
+	return nil
+}
+
+// The processors have yet to send a record of the first window, when the rows are past its end.
+func TestTombstoneLetsNoNudgePassAProcessor(t *testing.T) {
+	for name, c := range map[string]struct {
+		process func(stream) stream
+		want    []string
+	}{
+		"queue": {func(s stream) stream {
+			return s.Process("p", func() each { return twoBehind }, keptRecord).Stream
+		}, []string{"tea=02T00:00:00 1", "ham=02T00:00:00 1"}},
+		"earlier times": {func(s stream) stream {
+			return s.Process("p", func() each { return earlierBy(hour) }).Stream
+		}, []string{"tea=01T23:00:00 1", "ham=01T23:00:00 1", "egg=01T23:00:00 1"}},
+		"earlier times in the task of the window": {func(s stream) stream {
+			return s.ProcessValues("p", func() hourEarlier { return hourEarlier{} }).Stream
+		}, []string{"tea=01T23:00:00 1", "ham=01T23:00:00 1", "egg=01T23:00:00 1"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				at := func(d time.Duration) time.Time { return w.at(d - 30*day) }
+				w.send(rows, event{ID: "tea", At: at(10 * minute)})
+				w.produce(tombstone(rows, "tea"))
+				w.send(rows, event{ID: "ham", At: at(30 * minute)})
+				if name == "queue" {
+					w.send(rows, event{ID: "end", At: at(3 * hour)})
+				}
+				w.start(kolk.Config{}, countHeld(rows, func(t rowTable) stream { return c.process(changes(t)) }, false))
+				w.Wait(2 * minute)
+				if name != "queue" {
+					w.send(rows, event{ID: "egg", At: at(40 * minute)}, event{ID: "end", At: at(3 * hour)})
+				}
+				w.send(rows, event{ID: "later", At: at(3*hour + minute)}, event{ID: "last", At: at(3*hour + 2*minute)})
+				w.Wait(2 * minute)
+				w.expect(c.want...)
+			})
+		})
+	}
+}
+
+// The stream has really read a time among the timestamps of the table's tombstones.
+func TestTombstoneDelaysNoWindowOfALiveStreamBehindAProcessor(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.until(hour + 30*second)
+		w.send(rows, event{ID: "jam", At: w.at(-30 * day)})
+		w.produce(tombstone(rows, "jam"))
+		w.send(rows, event{ID: "ham", At: w.at(-30 * day)})
+		w.send(in, event{ID: "tea", At: w.at(hour - 10*second)}, event{ID: "egg", At: w.at(hour + 20*second)})
+		w.start(kolk.Config{}, strict(func(b *topology.Builder) {
+			joined := b.Stream(in).LeftJoinTable(table(b), endLeft)
+			earlier := joined.Process("p", func() each { return earlierBy(5 * second) }, keptRecord).Stream
+			countHourly(earlier.Filter(func(key string, _ event) bool { return key == "tea" }))
+		}))
+		w.Wait(2 * minute)
+		w.expect("tea=01T00:00:00 1")
+	})
+}
+
+// The tick of midnight is among the timestamps of the tombstones.
+func TestTombstonesDelayNoWindowThatAPeriodicTimerCloses(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.send(rows, event{ID: "tea", At: w.at(-12 * hour)})
+		w.produce(tombstone(rows, "jam"))
+		w.Wait(30 * second)
+		w.produce(tombstone(rows, "egg"))
+		w.send(rows, event{ID: "ham", At: w.at(-12 * hour)})
+		w.send(in, event{ID: "order", At: w.at(20 * second)})
+		w.start(kolk.Config{}, countBesideAStream(few, func(t rowTable) stream {
+			return changes(t).Process("tick", func() dayTicker { return dayTicker{} }, keptRecord).Stream
+		}))
+		w.Wait(2 * minute)
+		w.expect("tea=31T12:00:00 1", "ham=31T12:00:00 1")
+	})
+}
+
 // The table's producer is punctual, so the timestamp of its tombstone is the time of the delete.
 func TestHeldTombstoneOfALiveTableClosesAWindow(t *testing.T) {
 	for name, hold := range map[string]func(rowTable) stream{
@@ -592,11 +701,10 @@ func TestChosenTimesCloseWindowsAfterAnImportedTombstone(t *testing.T) {
 }
 
 // The rows are always ten minutes old, so their due dates are among the timestamps of tombstones.
-// A processor may have stored one of those, so its windows wait until the rows have come that far.
 func TestChosenTimesAmongThoseOfTombstonesCloseWindows(t *testing.T) {
 	for name, c := range map[string]func(stream) stream{
 		"MapRecord": func(s stream) stream { return s.MapRecord(withDueDate) },
-		"processor": func(s stream) stream { return s.Process("due", func() dueDater { return dueDater{} }).Stream },
+		"processor": func(s stream) stream { return s.Process("due", func() each { return forwardDue }).Stream },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, 1, func(w *world) {
@@ -610,10 +718,6 @@ func TestChosenTimesAmongThoseOfTombstonesCloseWindows(t *testing.T) {
 					w.send(rows, event{ID: "tea", At: time.Now().Add(-10 * minute)})
 				}
 				w.Wait(minute)
-				if name == "processor" {
-					w.send(rows, event{ID: "tea", At: w.at(31 * minute)})
-					w.Wait(minute)
-				}
 				w.expect("tea=31T23:50:00 1", "tea=01T00:00:00 2", "tea=01T00:10:00 2", "tea=01T00:20:00 2")
 			})
 		})
@@ -629,11 +733,8 @@ func withDueDate(r processor.Record[string, event]) processor.Record[string, eve
 	return r
 }
 
-type dueDater struct{}
-
-func (dueDater) Process(ctx *processor.Context[string, event], r processor.Record[string, event]) error {
+func forwardDue(ctx *processor.Context[string, event], r processor.Record[string, event]) {
 	ctx.Forward(withDueDate(r))
-	return nil
 }
 
 // slowly makes a call that is still in flight when the test stops the instance.
