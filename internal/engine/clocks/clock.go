@@ -226,8 +226,8 @@ func (ag *agenda) noteForward(n *graph.Node, at int64, isEarlier, isWatched bool
 		return
 	}
 	if ag.followsFromTombstone(n, at) {
-		// It must not raise the ceiling of nudges (TestTombstoneLetsNoNudgePassAProcessor). A time of 0
-		// raises nothing, but still notes that the processor sets times back.
+		// Such a time must not raise the ceiling of nudges (TestTombstoneLetsNoNudgePassAProcessor).
+		// 0 raises nothing, but still notes that the processor sets times back.
 		at = 0
 	}
 	if isEarlier || *c.setBack >= 0 {

@@ -31,7 +31,10 @@ func (src *sources) takeEstimate(input int) int64 {
 	at := max(src.partitionTime(input), 0) // a clock without a time counts as holding nothing
 	if s := src.queues.HeadStamp(input); s.LeadsTimers() {
 		src.trust.estimate[input] = max(src.trust.estimate[input], s.Time)
-		if s.Flags&order.SetBack == 0 { // else the next records may be earlier than this place
+		// If user code sets times back, the next records may be earlier than this place. Only the
+		// record's own time says by how much, and in an import that is far ahead.
+		isPunctual := s.Time >= span.Sub(src.queues.HeadTime(input).At, order.ClockSkew)
+		if s.Flags&order.SetBack == 0 || isPunctual {
 			at = max(at, s.Time)
 		}
 	}
@@ -87,9 +90,9 @@ func (ag *agenda) hasRead(at int64) bool {
 // limitOperators says how far the present record may move the clocks of operators.
 func (ag *agenda) limitOperators(most int64) { ag.most = most }
 
-// shiftLimit takes a time that user code gives to the present record. If that is a tombstone's
-// timestamp less some amount, so must its estimate be, or it would make the next rows late.
-func (ag *agenda) shiftLimit(at int64) {
+// shiftEstimate takes a time that user code gives to the present record. If that sets a tombstone's
+// time back, its estimate goes back by the same amount, or it would make the next rows late.
+func (ag *agenda) shiftEstimate(at int64) {
 	if was := ag.current.Rec().Time; ag.most < at && at < was {
 		ag.most = max(ag.most-(was-at), 0)
 	}
@@ -156,6 +159,7 @@ func (ag *agenda) mayHaveStoredTombstone(n *graph.Node, at int64) bool {
 	if len(n.Stores) == 0 || !ag.sources.isAmongImported(at) {
 		return false
 	}
+	// The time of a keyed timer may follow from a tombstone, but not that of a periodic one.
 	isTick := ag.inTimer == PeriodicTimers && at == ag.current.Rec().Time
 	return !isTick && ag.isAheadOfUpstream(n, at)
 }
@@ -163,7 +167,11 @@ func (ag *agenda) mayHaveStoredTombstone(n *graph.Node, at int64) bool {
 // followsFromTombstone reports whether a time that a processor sends says nothing about its next
 // records, because it may follow from the timestamp of a stored tombstone or of the present one.
 func (ag *agenda) followsFromTombstone(n *graph.Node, at int64) bool {
-	return ag.isOrdered && (ag.mayHaveStoredTombstone(n, at) || ag.isTimeOfTombstone(n, ag.current.Rec().Time))
+	if !ag.isOrdered {
+		return false
+	}
+	isOfPresent := ag.isTimeOfTombstone(n, ag.current.Rec().Time) && ag.isAheadOfUpstream(n, at)
+	return isOfPresent || ag.mayHaveStoredTombstone(n, at)
 }
 
 // isTimeOfExpiry reports whether a time is that of a delete which the clock of a TTL has made due.

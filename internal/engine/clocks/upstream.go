@@ -71,9 +71,9 @@ func (ag *agenda) isAheadOfUpstream(n *graph.Node, at int64) bool {
 }
 
 // noteChosen takes a time that user code at a node gives to the present record. It ignores one that
-// may follow from the timestamp of a tombstone, and one that is later than all records of the task.
-// Either would make the clocks believe that timestamp. The record of a timer counts as far as
-// the clock of its processor has come.
+// may follow from the timestamp of a tombstone, present or stored, and one that is later than all
+// records of the task. Either would make the clocks believe that timestamp. The record of a timer
+// counts as far as the clock of its processor has come.
 func (ag *agenda) noteChosen(n *graph.Node, at int64) {
 	if !ag.isOrdered || ag.mayHaveStoredTombstone(n, at) {
 		return
