@@ -19,7 +19,7 @@ func (s *session) writeBacklog(ctx context.Context) error {
 	if !s.graph.IsOrdered || s.IsTyped || hasFrom || !s.End && !s.sortsAnInput() {
 		return nil
 	}
-	if err := s.lines.readAhead(ctx, s.End || isFile(s.Input)); err != nil {
+	if err := s.lines.readAhead(ctx, s.End); err != nil {
 		return err
 	}
 	s.hasBacklog = s.End || s.hasOlderLine()

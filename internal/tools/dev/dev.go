@@ -116,7 +116,7 @@ func (s *session) run(outer context.Context) error {
 	}
 	ignoreDelays(host.Of(app))
 	s.advice.watch(host.Of(app), s.graph)
-	s.lines.rest = readLines(ctx, s.Input)
+	s.lines = newSource(ctx, s.Input)
 	if s.graph.IsOrdered {
 		s.newest = make(newestLines)
 	}

@@ -20,15 +20,22 @@ const pipeEndsWithin = 2 * time.Second
 
 // source gives the lines of the input.
 type source struct {
-	ahead []*line // are read, and not taken yet
-	rest  <-chan *line
+	ahead  []*line // are read, and not taken yet
+	rest   <-chan *line
+	isFile bool
+}
+
+func newSource(ctx context.Context, r io.Reader) source {
+	src := source{isFile: isFile(r)} // once reading has begun, the seek would race with it
+	src.rest = readLines(ctx, r)
+	return src
 }
 
 // readAhead reads up to the end of the input, or up to a line that cannot be parsed. With
 // isPatient, it waits for the end of a pipe too.
 func (src *source) readAhead(ctx context.Context, isPatient bool) error {
 	var late <-chan time.Time
-	if !isPatient {
+	if !isPatient && !src.isFile {
 		late = time.After(pipeEndsWithin)
 	}
 	for {
