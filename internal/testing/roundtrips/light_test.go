@@ -263,7 +263,10 @@ func TestOnlyRecordsThatNothingAwaitsGatherOnTheBrokers(t *testing.T) {
 		}, defaults, never},
 	} {
 		check := func(t *testing.T, b builder, shouldGather bool) {
-			const commit = 36 * ms // no record is processed during one
+			commit := 36 * ms // no record is processed during one
+			if name == "linger" {
+				commit += 24 * ms // the output may need two more requests, as goroutines are scheduled
+			}
 			longest := longestUntilSeen(t, b, c.build, c.configure)
 			if gathers := longest > commit+30*ms; gathers != shouldGather || longest > commit+110*ms {
 				t.Errorf("a record has waited for %v, and records should gather %s", longest, c.gathers)
