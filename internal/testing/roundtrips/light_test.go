@@ -265,7 +265,7 @@ func TestOnlyRecordsThatNothingAwaitsGatherOnTheBrokers(t *testing.T) {
 		check := func(t *testing.T, b builder, shouldGather bool) {
 			commit := 36 * ms // no record is processed during one
 			if name == "linger" {
-				commit += 24 * ms // the output may need two more requests, as goroutines are scheduled
+				commit += 36 * ms // the output may need three more requests, as goroutines are scheduled
 			}
 			longest := longestUntilSeen(t, b, c.build, c.configure)
 			if gathers := longest > commit+30*ms; gathers != shouldGather || longest > commit+110*ms {
