@@ -111,6 +111,11 @@ func (pl *places) sortedStamp(at, notBefore int64) order.Stamp {
 	}
 	if *pl.hasSetBack > 0 {
 		s.Flags |= order.SetBack
+		// The next records may be earlier than the place of a tombstone, and in an import its time does
+		// not say by how much (TestTombstoneLetsNoNudgePassAProcessor).
+		if s.Flags&order.Plausible != 0 && pl.sources.isImporting() {
+			s.Flags &^= order.Plausible
+		}
 	}
 	return s
 }

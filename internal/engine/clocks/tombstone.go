@@ -30,13 +30,8 @@ func (src *sources) noteTombstone(input int, at int64) {
 func (src *sources) takeEstimate(input int) int64 {
 	at := max(src.partitionTime(input), 0) // a clock without a time counts as holding nothing
 	if s := src.queues.HeadStamp(input); s.LeadsTimers() {
+		at = max(at, s.Time)
 		src.trust.estimate[input] = max(src.trust.estimate[input], s.Time)
-		// If user code sets times back, the next records may be earlier than this place. Only the
-		// record's own time says by how much, and in an import that is far ahead.
-		isPunctual := s.Time >= span.Sub(src.queues.HeadTime(input).At, order.ClockSkew)
-		if s.Flags&order.SetBack == 0 || isPunctual {
-			at = max(at, s.Time)
-		}
 	}
 	return at
 }
@@ -92,8 +87,9 @@ func (ag *agenda) limitOperators(most int64) { ag.most = most }
 
 // shiftEstimate takes a time that user code gives to the present record. If that sets a tombstone's
 // time back, its estimate goes back by the same amount, or it would make the next rows late.
-func (ag *agenda) shiftEstimate(at int64) {
-	if was := ag.current.Rec().Time; ag.most < at && at < was {
+func (ag *agenda) shiftEstimate(n *graph.Node, at int64) {
+	isOfStoredRow := len(n.Stores) > 0 && at <= ag.most // see followsFromTombstone
+	if was := ag.current.Rec().Time; ag.most != Never && at < was && !isOfStoredRow {
 		ag.most = max(ag.most-(was-at), 0)
 	}
 }
@@ -142,6 +138,16 @@ func (src *sources) hasImportedTombstone(at int64) bool {
 	return false
 }
 
+// isImporting reports whether the time of any input's partition is that of an imported tombstone.
+func (src *sources) isImporting() bool {
+	for i := range src.inputs {
+		if src.isImported(i, src.queues.PartitionTime(i)) {
+			return true
+		}
+	}
+	return false
+}
+
 // isAmongImported reports whether a time is among the timestamps of an input's imported tombstones.
 func (src *sources) isAmongImported(at int64) bool {
 	for i := range src.inputs {
@@ -170,8 +176,11 @@ func (ag *agenda) followsFromTombstone(n *graph.Node, at int64) bool {
 	if !ag.isOrdered {
 		return false
 	}
-	isOfPresent := ag.isTimeOfTombstone(n, ag.current.Rec().Time) && ag.isAheadOfUpstream(n, at)
-	return isOfPresent || ag.mayHaveStoredTombstone(n, at)
+	if ag.isTimeOfTombstone(n, ag.current.Rec().Time) {
+		// In the step of a tombstone, only a processor with stores can send an earlier row.
+		return len(n.Stores) == 0 || ag.isAheadOfUpstream(n, at)
+	}
+	return ag.mayHaveStoredTombstone(n, at)
 }
 
 // isTimeOfExpiry reports whether a time is that of a delete which the clock of a TTL has made due.

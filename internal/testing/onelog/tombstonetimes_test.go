@@ -196,6 +196,32 @@ func TestTombstoneLetsNoNudgePassAProcessor(t *testing.T) {
 	}
 }
 
+// The rows are less than an hour old, so the tombstone's time less an hour is before them.
+func TestTombstoneThatIsSetBackBeforeItsPlaceMakesNoRowLate(t *testing.T) {
+	for name, earlier := range map[string]func(rowTable) stream{
+		"behind a topic": func(t rowTable) stream {
+			return changes(t).Process("p", func() each { return earlierBy(hour) }).Stream
+		},
+		"in the task": func(t rowTable) stream {
+			return changes(t).ProcessValues("p", func() hourEarlier { return hourEarlier{} }).Stream
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				w.until(10 * minute)
+				w.send(rows, event{ID: "tea", At: w.at(-50 * minute)})
+				w.produce(tombstone(rows, "tea"))
+				w.send(rows, event{ID: "ham", At: w.at(-30 * minute)})
+				w.start(kolk.Config{}, countHeld(rows, earlier, false))
+				w.Wait(2 * minute)
+				w.send(rows, event{ID: "egg", At: w.at(-20 * minute)}, event{ID: "end"})
+				w.Wait(2 * minute)
+				w.expect("tea=31T22:00:00 1", "ham=31T22:00:00 1", "egg=31T22:00:00 1")
+			})
+		})
+	}
+}
+
 // The stream has really read a time among the timestamps of the table's tombstones.
 func TestTombstoneDelaysNoWindowOfALiveStreamBehindAProcessor(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
