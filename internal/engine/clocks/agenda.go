@@ -22,6 +22,8 @@ type agenda struct {
 	nudged      *int64 // see meta.Marks.Nudged
 	leastLimit  *int64 // the least limit of all clocks, which the stream time does not pass
 
+	shifted shiftedTimes // only valid while most is not Never
+
 	upstreams  upstreams
 	taskClocks []*taskClock
 	processors map[*graph.Node]*taskClock

@@ -222,13 +222,9 @@ func (ag *agenda) noteForward(n *graph.Node, at int64, isEarlier, isWatched bool
 		return
 	}
 	c := ag.processors[n]
-	if c == nil {
+	// A tombstone must not raise the ceiling of nudges (TestTombstoneLetsNoNudgePassAProcessor).
+	if c == nil || ag.followsFromTombstone(n, at) {
 		return
-	}
-	if ag.followsFromTombstone(n, at) {
-		// Such a time must not raise the ceiling of nudges (TestTombstoneLetsNoNudgePassAProcessor).
-		// 0 raises nothing, but still notes that the processor sets times back.
-		at = 0
 	}
 	if isEarlier || *c.setBack >= 0 {
 		// A nudge past this time would make the next records of the processor late

@@ -84,7 +84,7 @@ func (op *Operators) LatePlace() int64 {
 // NoteTime is called before user code at a node gives the present record a time.
 func (op *Operators) NoteTime(n *graph.Node, at int64) {
 	op.agenda.noteChosen(n, at)
-	op.agenda.shiftEstimate(n, at)
+	op.agenda.noteShift(n, at)
 	if op.isOrdered && at < op.current.Rec().Time {
 		op.places.noteSetBack()
 	}
@@ -93,7 +93,7 @@ func (op *Operators) NoteTime(n *graph.Node, at int64) {
 // NoteForward is called when a processor sends a record with a time.
 func (op *Operators) NoteForward(n *graph.Node, at int64) {
 	op.agenda.noteChosen(n, at)
-	op.agenda.shiftEstimate(n, at)
+	op.agenda.noteShift(n, at)
 	isEarlier := at < op.current.Rec().Time
 	if op.agenda.inTimer.IsOnWall() { // the record's time is the wall clock, which is later than most events
 		isEarlier = isEarlier && at < op.agenda.timeAt(n)

@@ -111,9 +111,9 @@ func (pl *places) sortedStamp(at, notBefore int64) order.Stamp {
 	}
 	if *pl.hasSetBack > 0 {
 		s.Flags |= order.SetBack
-		// The next records may be earlier than the place of a tombstone, and in an import its time does
-		// not say by how much (TestTombstoneLetsNoNudgePassAProcessor).
-		if s.Flags&order.Plausible != 0 && pl.sources.isImporting() {
+		// Only the result of an input's record is Plausible. A clock at its place could make the next
+		// records late (TestTombstoneLetsNoNudgePassAProcessor).
+		if s.Flags&order.Plausible != 0 && pl.agenda.mayBeBehindItsPlace(pl.current.Node(), at) {
 			s.Flags &^= order.Plausible
 		}
 	}

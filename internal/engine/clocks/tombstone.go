@@ -85,12 +85,31 @@ func (ag *agenda) hasRead(at int64) bool {
 // limitOperators says how far the present record may move the clocks of operators.
 func (ag *agenda) limitOperators(most int64) { ag.most = most }
 
-// shiftEstimate takes a time that user code gives to the present record. If that sets a tombstone's
-// time back, its estimate goes back by the same amount, or it would make the next rows late.
-func (ag *agenda) shiftEstimate(n *graph.Node, at int64) {
+// shiftedTimes has the timestamp of the present tombstone, and then the earlier times that user
+// code has made of it. The estimate goes back with each, or it would make the next rows late.
+type shiftedTimes struct{ times []int64 }
+
+func (s *shiftedTimes) begin(timestamp int64) { s.times = append(s.times[:0], timestamp) }
+
+func (s *shiftedTimes) note(was, at int64) {
+	if at < s.times[0] && slices.Contains(s.times, was) {
+		s.times = append(s.times, at)
+	}
+}
+
+// estimateFor returns the estimate for a record with a time, given that of the tombstone.
+func (s *shiftedTimes) estimateFor(at, estimate int64) int64 {
+	if !slices.Contains(s.times, at) {
+		return estimate
+	}
+	return max(estimate-(s.times[0]-at), 0)
+}
+
+// noteShift takes a time that user code at a node gives to the present record.
+func (ag *agenda) noteShift(n *graph.Node, at int64) {
 	isOfStoredRow := len(n.Stores) > 0 && at <= ag.most // see followsFromTombstone
-	if was := ag.current.Rec().Time; ag.most != Never && at < was && !isOfStoredRow {
-		ag.most = max(ag.most-(was-at), 0)
+	if ag.most != Never && !isOfStoredRow {
+		ag.shifted.note(ag.current.Rec().Time, at)
 	}
 }
 
@@ -101,7 +120,10 @@ func (o *Clock) believedTime(at int64) int64 {
 	if at-order.ClockSkew > *o.received && ag.most == Never && ag.isTimeOfTombstone(o.link.node, at) {
 		return 0 // moves no clock, but gives a new one a time, or its item would never be due
 	}
-	return min(at, ag.most)
+	if ag.most == Never {
+		return at
+	}
+	return min(at, ag.shifted.estimateFor(at, ag.most))
 }
 
 // PlaceOfTombstone reports whether the present record has the timestamp of an imported tombstone as
@@ -132,16 +154,6 @@ func (src *sources) isImported(input int, at int64) bool {
 func (src *sources) hasImportedTombstone(at int64) bool {
 	for i := range src.inputs {
 		if src.isImported(i, at) {
-			return true
-		}
-	}
-	return false
-}
-
-// isImporting reports whether the time of any input's partition is that of an imported tombstone.
-func (src *sources) isImporting() bool {
-	for i := range src.inputs {
-		if src.isImported(i, src.queues.PartitionTime(i)) {
 			return true
 		}
 	}
@@ -181,6 +193,15 @@ func (ag *agenda) followsFromTombstone(n *graph.Node, at int64) bool {
 		return len(n.Stores) == 0 || ag.isAheadOfUpstream(n, at)
 	}
 	return ag.mayHaveStoredTombstone(n, at)
+}
+
+// mayBeBehindItsPlace reports whether user code upstream of a node may have set back a record with
+// the timestamp of an imported tombstone. Its time then does not say by how much.
+func (ag *agenda) mayBeBehindItsPlace(n *graph.Node, at int64) bool {
+	input := ag.current.Rec().Input
+	isImported := ag.sources.isImported(input, ag.queues.PartitionTime(input)) || ag.isTimeOfTombstone(n, at)
+	setsTime := func(m *graph.Node) bool { return m.SetsTime || m.IsProcessor }
+	return isImported && slices.ContainsFunc(ag.upstreams.of(n).nodes, setsTime)
 }
 
 // isTimeOfExpiry reports whether a time is that of a delete which the clock of a TTL has made due.

@@ -306,19 +306,41 @@ func TestRowThatATombstoneReleasesFromAProcessorClosesAWindow(t *testing.T) {
 	})
 }
 
-func TestPunctualTombstoneClosesAWindowBehindAFunctionThatSetsTimesBack(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.until(58 * minute)
-		w.start(kolk.Config{}, countHeld(rows, func(t rowTable) stream {
-			return changes(t).MapRecord(func(r processor.Record[string, event]) processor.Record[string, event] {
-				r.Time = r.Time.Add(-5 * second)
-				return r
-			})
-		}, true))
-		w.send(rows, event{ID: "tea"})
-		w.until(61 * minute)
-		w.produce(tombstone(rows, "tea"))
-		w.Wait(2 * minute)
-		w.expect("tea=01T00:00:00 1")
+func setBack(s stream, d time.Duration) stream {
+	return s.MapRecord(func(r processor.Record[string, event]) processor.Record[string, event] {
+		r.Time = r.Time.Add(-d)
+		return r
 	})
+}
+
+func TestPunctualTombstoneClosesAWindowAlthoughAFunctionSetsTimesBack(t *testing.T) {
+	for name, declare := range map[string]job{
+		"before a topic": func(b *topology.Builder) {
+			countHourly(setBack(changes(table(b)), 5*second).Repartition("moved"))
+		},
+		"in another branch": func(b *topology.Builder) {
+			s := changes(table(b))
+			setBack(s, hour).To(other)
+			countHourly(s)
+		},
+		"beside an import": func(b *topology.Builder) {
+			joined := changes(table(b)).LeftJoinTable(b.Table("imported", in, few), endLeft)
+			countHourly(setBack(joined, 5*second).Repartition("moved"))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w *world) {
+				w.until(58 * minute)
+				w.send(in, event{ID: "jam", At: w.at(-30 * day)})
+				w.produce(tombstone(in, "jam"))
+				w.send(in, event{ID: "ham", At: w.at(-30 * day)})
+				w.start(kolk.Config{}, strict(declare))
+				w.send(rows, event{ID: "tea"})
+				w.until(61 * minute)
+				w.produce(tombstone(rows, "tea"))
+				w.Wait(2 * minute)
+				w.expect("tea=01T00:00:00 1")
+			})
+		})
+	}
 }
