@@ -22,7 +22,7 @@ type agenda struct {
 	nudged      *int64 // see meta.Marks.Nudged
 	leastLimit  *int64 // the least limit of all clocks, which the stream time does not pass
 
-	shifted shiftedTimes // only valid while most is not Never
+	shifts shifts
 
 	upstreams  upstreams
 	taskClocks []*taskClock
@@ -72,7 +72,7 @@ type committedTimes struct {
 func (ag *agenda) open(h *host, s *sources, leastLimit *int64) {
 	stores := len(h.sub.Stores)
 	*ag = agenda{host: h, sources: s, streamTime: -1, newest: -1, leastLimit: leastLimit, formerHold: Never,
-		most: Never, upstreams: newUpstreams(h.sub),
+		most: Never, upstreams: newUpstreams(h.sub), shifts: newShifts(),
 		processors: make(map[*graph.Node]*taskClock), writers: make([]*Clock, stores),
 		restored: make([]restored, stores), storeClocks: make([]*taskClock, stores),
 		steps:  steps{stepMark: stepMark{input: -1}},

@@ -113,7 +113,7 @@ func (cs *Clocks) Take(input int) {
 	cs.agenda.take(cs.sources.headTime(input))
 	if time.HasOtherClock && cs.isOrdered {
 		cs.agenda.limitOperators(cs.sources.takeEstimate(input))
-		cs.agenda.shifted.begin(time.At)
+		cs.agenda.shifts.beginTombstone(time.At)
 	}
 }
 

@@ -85,34 +85,6 @@ func (ag *agenda) hasRead(at int64) bool {
 // limitOperators says how far the present record may move the clocks of operators.
 func (ag *agenda) limitOperators(most int64) { ag.most = most }
 
-// shiftedTimes has the timestamp of the present tombstone, and then the earlier times that user
-// code has made of it. The estimate goes back with each, or it would make the next rows late.
-type shiftedTimes struct{ times []int64 }
-
-func (s *shiftedTimes) begin(timestamp int64) { s.times = append(s.times[:0], timestamp) }
-
-func (s *shiftedTimes) note(was, at int64) {
-	if at < s.times[0] && slices.Contains(s.times, was) {
-		s.times = append(s.times, at)
-	}
-}
-
-// estimateFor returns the estimate for a record with a time, given that of the tombstone.
-func (s *shiftedTimes) estimateFor(at, estimate int64) int64 {
-	if !slices.Contains(s.times, at) {
-		return estimate
-	}
-	return max(estimate-(s.times[0]-at), 0)
-}
-
-// noteShift takes a time that user code at a node gives to the present record.
-func (ag *agenda) noteShift(n *graph.Node, at int64) {
-	isOfStoredRow := len(n.Stores) > 0 && at <= ag.most // see followsFromTombstone
-	if ag.most != Never && !isOfStoredRow {
-		ag.shifted.note(ag.current.Rec().Time, at)
-	}
-}
-
 // believedTime returns how far a record with an event time moves the clock of an operator.
 func (o *Clock) believedTime(at int64) int64 {
 	ag := o.agenda
@@ -123,7 +95,7 @@ func (o *Clock) believedTime(at int64) int64 {
 	if ag.most == Never {
 		return at
 	}
-	return min(at, ag.shifted.estimateFor(at, ag.most))
+	return min(at, ag.shifts.estimateFor(at, ag.most))
 }
 
 // PlaceOfTombstone reports whether the present record has the timestamp of an imported tombstone as
@@ -158,50 +130,6 @@ func (src *sources) hasImportedTombstone(at int64) bool {
 		}
 	}
 	return false
-}
-
-// isAmongImported reports whether a time is among the timestamps of an input's imported tombstones.
-func (src *sources) isAmongImported(at int64) bool {
-	for i := range src.inputs {
-		if at >= span.Sub(src.trust.imported[i], order.ClockSkew) && src.isImported(i, at) {
-			return true
-		}
-	}
-	return false
-}
-
-// mayHaveStoredTombstone reports whether a time that a node sends may be the timestamp of an
-// earlier tombstone from one of its stores (TestTombstoneThatAProcessorHasStoredMakesNoRowLate).
-// If the node has really chosen that time, its windows wait until the rows have come that far.
-func (ag *agenda) mayHaveStoredTombstone(n *graph.Node, at int64) bool {
-	if len(n.Stores) == 0 || !ag.sources.isAmongImported(at) {
-		return false
-	}
-	// The time of a keyed timer may follow from a tombstone, but not that of a periodic one.
-	isTick := ag.inTimer == PeriodicTimers && at == ag.current.Rec().Time
-	return !isTick && ag.isAheadOfUpstream(n, at)
-}
-
-// followsFromTombstone reports whether a time that a processor sends says nothing about its next
-// records, because it may follow from the timestamp of a stored tombstone or of the present one.
-func (ag *agenda) followsFromTombstone(n *graph.Node, at int64) bool {
-	if !ag.isOrdered {
-		return false
-	}
-	if ag.isTimeOfTombstone(n, ag.current.Rec().Time) {
-		// In the step of a tombstone, only a processor with stores can send an earlier row.
-		return len(n.Stores) == 0 || ag.isAheadOfUpstream(n, at)
-	}
-	return ag.mayHaveStoredTombstone(n, at)
-}
-
-// mayBeBehindItsPlace reports whether user code upstream of a node may have set back a record with
-// the timestamp of an imported tombstone. Its time then does not say by how much.
-func (ag *agenda) mayBeBehindItsPlace(n *graph.Node, at int64) bool {
-	input := ag.current.Rec().Input
-	isImported := ag.sources.isImported(input, ag.queues.PartitionTime(input)) || ag.isTimeOfTombstone(n, at)
-	setsTime := func(m *graph.Node) bool { return m.SetsTime || m.IsProcessor }
-	return isImported && slices.ContainsFunc(ag.upstreams.of(n).nodes, setsTime)
 }
 
 // isTimeOfExpiry reports whether a time is that of a delete which the clock of a TTL has made due.

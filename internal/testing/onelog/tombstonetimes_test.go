@@ -3,6 +3,7 @@
 package onelog
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 	"time"
@@ -202,6 +203,9 @@ func TestTombstoneThatIsSetBackBeforeItsPlaceMakesNoRowLate(t *testing.T) {
 		"behind a topic": func(t rowTable) stream {
 			return changes(t).Process("p", func() each { return earlierBy(hour) }).Stream
 		},
+		"by a processor with a store": func(t rowTable) stream {
+			return changes(t).ProcessValues("p", func() hourEarlier { return hourEarlier{} }, keptRecord).Stream
+		},
 		"in the task": func(t rowTable) stream {
 			return changes(t).ProcessValues("p", func() hourEarlier { return hourEarlier{} }).Stream
 		},
@@ -318,6 +322,13 @@ func TestPunctualTombstoneClosesAWindowAlthoughAFunctionSetsTimesBack(t *testing
 		"before a topic": func(b *topology.Builder) {
 			countHourly(setBack(changes(table(b)), 5*second).Repartition("moved"))
 		},
+		"to the full hour": func(b *topology.Builder) {
+			countHourly(changes(table(b)).MapRecordValues(
+				func(r processor.FixedKeyRecord[string, event]) processor.FixedKeyRecord[string, event] {
+					r.Time = r.Time.Truncate(hour)
+					return r
+				}))
+		},
 		"in another branch": func(b *topology.Builder) {
 			s := changes(table(b))
 			setBack(s, hour).To(other)
@@ -335,7 +346,7 @@ func TestPunctualTombstoneClosesAWindowAlthoughAFunctionSetsTimesBack(t *testing
 				w.produce(tombstone(in, "jam"))
 				w.send(in, event{ID: "ham", At: w.at(-30 * day)})
 				w.start(kolk.Config{}, strict(declare))
-				w.send(rows, event{ID: "tea"})
+				w.send(rows, event{ID: "tea", At: time.Now().Add(-5 * ms)})
 				w.until(61 * minute)
 				w.produce(tombstone(rows, "tea"))
 				w.Wait(2 * minute)
@@ -343,4 +354,45 @@ func TestPunctualTombstoneClosesAWindowAlthoughAFunctionSetsTimesBack(t *testing
 			})
 		})
 	}
+}
+
+func TestTombstoneWithinALongDelayClosesAWindowAlthoughAFunctionSetsTimesBack(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.until(63 * minute)
+		w.start(kolk.Config{}, strictWithin(10*minute, func(b *topology.Builder) {
+			countHourly(setBack(changes(b.Table("prices", rows.InLogOrder(), few)), 5*second).Repartition("moved"))
+		}))
+		w.send(rows, event{ID: "tea", At: w.at(58 * minute)})
+		w.until(80 * minute)
+		w.produce(tombstone(rows, "tea"))
+		w.Wait(12 * minute)
+		w.expect("tea=01T00:00:00 1")
+	})
+}
+
+// The processor sends only deletes, each with the time of its row.
+func TestTombstonesWithTheTimesOfTheirRowsAreNotLate(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		at := func(d time.Duration) time.Time { return w.at(d - 30*day) }
+		w.send(rows, event{ID: "tea", At: at(10 * minute)}, event{ID: "ham", At: at(20 * minute)},
+			event{ID: "end", At: at(3 * hour)})
+		w.start(kolk.Config{}, countHeld(rows, func(t rowTable) stream {
+			olds := t.Changes(func(_ string, c topology.Change[event]) event {
+				return *cmp.Or(c.Old, new(event))
+			})
+			return olds.Process("p", func() each {
+				return func(ctx *processor.Context[string, event], r processor.Record[string, event]) {
+					if !r.Value.At.IsZero() {
+						r.Time = r.Value.At
+						ctx.Forward(r)
+					}
+				}
+			}).Stream
+		}, false))
+		for _, id := range []string{"tea", "ham", "end"} {
+			w.produce(tombstone(rows, id))
+			w.Wait(2 * minute)
+		}
+		w.expect("tea=02T00:00:00 1", "ham=02T00:00:00 1")
+	})
 }
