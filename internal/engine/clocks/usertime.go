@@ -13,7 +13,7 @@ import (
 
 // shifts knows by how much user code sets times back. It is not committed.
 type shifts struct {
-	ofRows map[*graph.Node]int64 // the most by which a node has set back a row
+	ofRows map[*graph.Node]int64 // by how much a node has last set back a row
 	// times has the timestamp of the last tombstone, and then the earlier times made of it.
 	times []int64
 }
@@ -22,15 +22,13 @@ func newShifts() shifts { return shifts{ofRows: make(map[*graph.Node]int64)} }
 
 func (s *shifts) beginTombstone(timestamp int64) { s.times = append(s.times[:0], timestamp) }
 
-func (s *shifts) noteRow(n *graph.Node, by int64) {
-	if by > s.ofRows[n] {
-		s.ofRows[n] = by
-	}
-}
+func (s *shifts) noteRow(n *graph.Node, by int64) { s.ofRows[n] = by }
 
-// isUsual reports whether a node has set back a row by about some amount, or by more. If it takes a
-// tombstone further back than that, the new time is that of a row.
-func (s *shifts) isUsual(n *graph.Node, by int64) bool { return by-order.ClockSkew <= s.ofRows[n] }
+// isUsual reports whether a node sets a tombstone back as it does rows, or only a little. Otherwise
+// the new time is taken for that of a row: a shift repeats exactly, and the age of a row does not.
+func (s *shifts) isUsual(n *graph.Node, by int64) bool {
+	return by <= order.ClockSkew || by == s.ofRows[n]
+}
 
 func (s *shifts) noteTombstone(was, at int64) {
 	if at < s.times[0] && slices.Contains(s.times, was) {

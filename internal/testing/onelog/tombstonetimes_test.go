@@ -299,15 +299,18 @@ func forwardDue(ctx *processor.Context[string, event], r processor.Record[string
 }
 
 func TestRowThatATombstoneReleasesFromAProcessorClosesAWindow(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.send(rows, event{ID: "tea", At: w.at(10*minute - 30*day)}, event{ID: "jam", At: w.at(70*minute - 30*day)})
-		w.produce(tombstone(rows, "jam"))
-		w.start(kolk.Config{}, countHeld(rows, func(t rowTable) stream {
-			return changes(t).Process("keep", func() each { return oneBehind }, keptRecord).Stream
-		}, false))
-		w.Wait(2 * minute)
-		w.expect("tea=02T00:00:00 1")
-	})
+	for age, want := range map[time.Duration]string{30 * day: "tea=01T23:00:00 1", 0: "tea=31T23:00:00 1"} {
+		inWorld(t, 1, func(w *world) {
+			w.until(15 * minute)
+			w.send(rows, event{ID: "tea", At: w.at(-hour - age)}, event{ID: "jam", At: w.at(-age)})
+			w.produce(tombstone(rows, "jam"))
+			w.start(kolk.Config{}, countHeld(rows, func(t rowTable) stream {
+				return changes(t).Process("keep", func() each { return oneBehind }, keptRecord).Stream
+			}, false))
+			w.Wait(2 * minute)
+			w.expect(want)
+		})
+	}
 }
 
 func setBack(s stream, d time.Duration) stream {
